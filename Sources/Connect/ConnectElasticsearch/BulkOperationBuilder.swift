@@ -67,7 +67,8 @@ struct RecordRejection: Error, Hashable {
         case malformed
         /// The record is a tombstone that identifies no document. The task always skips such a record.
         case deletionWithoutID
-        /// The record's topic has no usable index. No setting skips the record, because its contents are not the cause.
+        /// The record's topic maps to no usable Elasticsearch index. No error-handling setting lets the sink skip such
+        /// a record, because the record's contents are not the cause.
         case noTarget
     }
 

@@ -10,7 +10,7 @@ final class ElasticsearchSinkTask: SinkTask {
         /// The result of converting each record: a bulk operation, nil for an ignored tombstone, or a rejection.
         var conversions: [Result<BulkOperation?, RecordRejection>] = []
         var operations: [BulkOperation] = []
-        /// The record of each operation.
+        /// The sink record from which each bulk operation was built, in the order of the operations.
         var records: [SinkRecord] = []
         var body = ""
     }

@@ -1,7 +1,7 @@
 internal import ConnectAPI
 
-/// A tracker that detects data loss in version conflicts, if document versions are record offsets
-/// (docs/design/connect.md).
+/// A tracker that detects whether an Elasticsearch version conflict has lost data. The tracker applies if the sink uses
+/// record offsets as document versions (docs/design/connect.md).
 ///
 /// A conflict is harmless if the task is sending records again, because the stored document then came from a later
 /// record of the same partition. The stored version is that record's offset, so the tracker expects a record for the

@@ -111,9 +111,9 @@ final class HTTPSinkTask: SinkTask {
         return batches
     }
 
-    /// Sends a batch. If the batch is a single record that the endpoint rejects, this method reports the record or
-    /// applies `behavior.on.error`. The method throws all other errors, because the task would otherwise skip every
-    /// record during an outage.
+    /// Sends a batch to the HTTP endpoint. If the endpoint rejects a batch of one record, this method passes the record
+    /// to the errant record reporter or applies `behavior.on.error`. The method throws all other errors, because the
+    /// task would otherwise skip every record during an outage.
     private func deliverBatch(_ batch: RequestBatch) throws(ConnectError) {
         do { try sendRequest(batch) } catch {
             guard error.kind == .data, batch.records.count == 1 else { throw error }
@@ -172,7 +172,8 @@ final class HTTPSinkTask: SinkTask {
                 "\(message) The task does not follow redirects, because a redirect could reveal the credentials.",
                 remedy: "Set http.api.url to the final URL.")
         }
-        // The resource of a tombstone's key may already be deleted, for example if the tombstone is redelivered.
+        // A 404 or 410 for a tombstone concerns only this record if the URL depends on the record. The resource may
+        // already be deleted, for example because the tombstone is redelivered.
         let isMissingKey =
             first.record.value.value.isNull && [404, 410].contains(response.status)
             && url.render(["", "a"]) != url.render(["", "b"])

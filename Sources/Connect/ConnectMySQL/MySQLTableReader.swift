@@ -4,9 +4,9 @@ internal import ConnectDatabase
 internal import ConnectVerification
 internal import SQLClient
 
-/// A reader that gives the verification access to the tables that the connector captures. The reader reads each table
-/// with one unordered query, so that a fault in the sorting or the paging of snapshots cannot hide the same rows from
-/// the verification.
+/// The reader of MySQL and MariaDB tables for the comparison of each captured table with its topic. The reader uses one
+/// unordered query for each table, without the sorting and paging of snapshots. A bug in the sorting or paging
+/// therefore cannot hide the same rows from the comparison.
 final class MySQLTableReader: CapturedTableReader {
     private static let lockWaitTimeoutError = 1205
 
@@ -126,8 +126,9 @@ final class MySQLTableReader: CapturedTableReader {
                 table, request: SnapshotRequest(.incremental), suffix: suffix, isVerification: true,
                 on: connection,
                 catalog: catalog)
-            // Compare the definitions instead of locking the table in a transaction. A transaction would keep its
-            // metadata lock, and block DDL, if the worker lost its connection before the COMMIT.
+            // Detect concurrent DDL by comparing the table's definition before and after the query starts. Locking the
+            // table in a transaction would be unsafe: if the worker lost its connection before the COMMIT, the
+            // transaction would keep its metadata lock and block DDL.
             guard try source.table(named: qualified)?.definition == table.definition else {
                 throw changed
             }

@@ -10,10 +10,11 @@ internal import SQLClient
 final class PostgresSourceTask: VerifiableSourceTask {
     private typealias Keys = PostgresKeys
 
-    /// The maximum interval between catalog checks, as a multiple of `status.update.interval.ms`. The default is one
-    /// minute.
+    /// The maximum interval between two checks of PostgreSQL's system catalogs, as a multiple of
+    /// `status.update.interval.ms`. With the default of that setting, the interval is one minute.
     private static let idleIntervalsPerCheck = 6
-    /// After a check of PostgreSQL's system catalogs, the task pauses for this multiple of the check's duration.
+    /// After a check of PostgreSQL's system catalogs, the task waits this many times the check's duration before the
+    /// next check.
     private static let checkPauseFactor = 100
     private static let serverProbeInterval = Duration.seconds(1)
 

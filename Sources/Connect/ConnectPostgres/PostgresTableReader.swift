@@ -4,9 +4,9 @@ internal import ConnectDatabase
 internal import ConnectVerification
 internal import SQLClient
 
-/// A reader that gives the verification access to the tables that `PostgresConnector` captures. The reader reads each
-/// table with one unordered query, so that a fault in the sorting or the paging of snapshots cannot hide the same rows
-/// from the verification.
+/// The reader of PostgreSQL tables for the comparison of each captured table with its topic. The reader uses one
+/// unordered query for each table, without the sorting and paging of snapshots. A bug in the sorting or paging
+/// therefore cannot hide the same rows from the comparison.
 final class PostgresTableReader: CapturedTableReader {
     private typealias Keys = PostgresKeys
 
@@ -51,7 +51,7 @@ final class PostgresTableReader: CapturedTableReader {
         }
     }
 
-    /// PostgreSQL's catalog shows all tables to every user.
+    /// Returns false, because PostgreSQL's catalog shows all tables to every user.
     func mayHideTables() -> Bool { false }
 
     var writesTombstones: Bool { settings[CaptureKeys.writesTombstones] }
@@ -59,7 +59,7 @@ final class PostgresTableReader: CapturedTableReader {
     func omission(in name: String) throws(ConnectError) -> InconclusiveCause? {
         try runCancellable {
             let table = try requireTable(name).name
-            // Before PostgreSQL 15, the view has no column for the row filter.
+            // Before PostgreSQL 15, the view `pg_publication_tables` has no column for the row filter.
             let query: SQLStatement = """
                 SELECT NOT (pubinsert AND pubupdate AND pubdelete) OR to_jsonb(t) ->> 'rowfilter' IS NOT NULL
                 FROM pg_publication JOIN pg_publication_tables t USING (pubname)
@@ -178,7 +178,7 @@ final class PostgresTableReader: CapturedTableReader {
         scanCatalog = connection
     }
 
-    /// Returns a snapshot event for a table that has no rows.
+    /// Returns a snapshot event with arbitrary values, which stands in for a real row if the table is empty.
     private func eventWithSampleValues(of table: PostgresCatalog.Table) throws -> ConnectRecord {
         let definition = try catalog.definition(ofTable: table.id)
         let relation = Relation(

@@ -212,7 +212,8 @@ final class ConsoleAPI: Sendable {
         }
     }
 
-    /// Returns the provider's client, and the claim in its access tokens that contains the user's name.
+    /// Returns the OpenID Connect client, and the name of the access token claim that contains the user's name. Throws
+    /// if the console does not offer single sign-on.
     private func offeredOpenID(_ access: ClusterAccess) throws(APIError) -> (
         client: OpenIDClient, subjectClaim: String
     ) {

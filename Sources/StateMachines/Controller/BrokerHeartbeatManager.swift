@@ -21,8 +21,8 @@ struct BrokerHeartbeatManager: Sendable {
         var isConnectionLost = false
         /// The time at which the controller fences the broker unless another heartbeat arrives.
         var deadline: Instant
-        /// The original deadline that the broker has missed, or nil unless the controller is postponing the broker's
-        /// fencing (docs/design/replication.md).
+        /// The time at which the broker's session originally expired, while the controller postpones fencing the
+        /// broker. The value is nil at all other times (docs/design/replication.md).
         var missedDeadline: Instant?
         /// The highest metadata offset that the broker has reported as replayed.
         var metadataOffset: Offset = .none
@@ -176,8 +176,8 @@ struct BrokerHeartbeatManager: Sendable {
         return state.missedDeadline ?? (state.deadline <= now ? state.deadline : nil)
     }
 
-    /// Moves the deadline of a broker whose session has expired. The session still counts as expired until the broker's
-    /// next heartbeat.
+    /// Postpones the fencing of a broker whose session has expired until `deadline`. The session still counts as
+    /// expired until the broker's next heartbeat.
     mutating func postponeFencing(of broker: BrokerID, until deadline: Instant) {
         guard var state = heartbeatStates[broker] else { return }
         (state.missedDeadline, state.deadline) = (state.missedDeadline ?? state.deadline, deadline)

@@ -47,10 +47,10 @@ extension Controller {
 
     /// Handles the legacy AlterConfigs, which replaces all configs of a resource and deletes the keys that it omits.
     ///
-    /// The balancer's configs are kept if they are omitted, and `balancer.state` is ignored. A client that replaces
-    /// other configs must not cancel a drain, or write back the state that it read earlier. The configs of a quorum
-    /// recovery are also kept, so that such a client does not confirm the recovery by accident. The same applies to the
-    /// configs that store the state of tiered storage.
+    /// Three kinds of configs are kept even if the request omits them: the configs of the balancer, of a quorum
+    /// recovery, and of the state of tiered storage. Otherwise a client that replaces other configs could cancel a
+    /// broker's drain or confirm a recovery by accident. A value for `balancer.state` is ignored, so that a client
+    /// cannot write back an outdated state.
     public mutating func replaceConfigs(
         _ resources: [(resource: ConfigResource, configs: [(name: String, value: String?)])],
         validateOnly: Bool, isForwarded: Bool = true

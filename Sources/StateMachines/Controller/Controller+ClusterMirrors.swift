@@ -4,19 +4,24 @@ public import InternalRecords
 internal import Metadata
 internal import Model
 
-/// The operations that change cluster mirrors (decision 0380). A broker computes each change from a revision of the
-/// mirror. The controller applies the change atomically, and only if the mirror still has that revision.
+/// The operations that change cluster mirrors (decision 0380). A broker computes each change from the mirror's state at
+/// a certain revision number. The controller applies the change atomically, and only if the mirror still has that
+/// revision.
 extension Controller {
-    /// The amount by which a failover raises the leader epochs. A client that moves over from the source cluster may
-    /// have seen later epochs there, and would ignore metadata with a lower epoch.
+    /// The amount by which the failover of a cluster mirror raises the leader epochs. A client that moves over from the
+    /// source cluster may have seen higher epochs there, and would ignore metadata with a lower epoch.
     static let failoverEpochMargin: Int32 = 1_000
     /// The gap between the highest mirrored producer ID and the next ID that this cluster assigns after a failover. The
     /// gap skips the IDs of the source cluster's producers whose records the mirror has not copied.
     static let failoverProducerIDMargin: Int64 = 1_000_000_000
-    /// The mirrored producer IDs that a failover skips. A client of the source can choose a higher ID. Skipping that ID
-    /// would move this cluster's IDs into the range from `ProducerID.firstSelfAssigned` on.
+    /// The range of mirrored producer IDs for which a failover moves this cluster's next producer ID past the highest
+    /// mirrored ID.
+    ///
+    /// A client of the source cluster can choose an ID above this range. Moving past such an ID would bring this
+    /// cluster's IDs into the range that starts at `ProducerID.firstSelfAssigned`.
     private static let skippedProducerIDs: Range<Int64> = 0..<1 << 61
-    /// The highest leader epoch that a change may request, so that later elections cannot overflow the epoch.
+    /// The highest leader epoch that a cluster mirror may request for a partition. The limit leaves enough epochs for
+    /// later elections, so that the epoch cannot overflow.
     private static let mirroredEpochMax = Int32.max - 1_000_000
 
     /// Applies a change of a cluster mirror, and returns the mirror's new revision.
@@ -107,7 +112,8 @@ extension Controller {
         applyConfigs(of: change, in: &draft)
         var epoch = change.minLeaderEpoch
         if state.phase != previous?.phase, [.stopping, .logTruncation].contains(state.phase) {
-            // A replica removes records only when it is elected, so these phases start new epochs in all partitions.
+            // Both phases truncate the logs, and a replica truncates its log for a mirror only when it is elected
+            // leader. Force an election by raising the leader epoch of every partition.
             let highest = draft.highestLeaderEpoch(of: id).rawValue
             epoch = max(epoch, highest + min(Self.failoverEpochMargin, Int32.max - highest))
             if state.phase == .stopping {
@@ -116,7 +122,8 @@ extension Controller {
                 if Self.skippedProducerIDs.contains(state.maxProducerID) {
                     draft.reserveProducerIDs(upTo: state.maxProducerID)
                 } else if state.maxProducerID >= 0 {
-                    // This cluster may assign any mirrored ID later, so the leaders must reset their producer state.
+                    // The highest mirrored producer ID is too large to skip. This cluster may therefore later assign an
+                    // ID that a mirrored producer has used, so the partition leaders must reset their producer state.
                     state.firstUnassignedProducerID = ProducerID.firstSelfAssigned.rawValue
                 }
             }
@@ -164,7 +171,8 @@ extension Controller {
         return topic.id
     }
 
-    /// Applies each config that is valid in this cluster. The source may know configs or values that Martlet rejects.
+    /// Applies the topic configs that a mirror has copied from the source cluster. This method skips each config that
+    /// this cluster rejects, because the source may support configs or values that Martlet does not.
     private func applyConfigs(
         of change: ClusterMirrorChange.TopicChange, in draft: inout MetadataDraft
     ) {
@@ -182,13 +190,14 @@ extension Controller {
                 return false
             }
         }
-        // If the configs are rejected together, apply them one by one. The mirror's coordinator reports the rest.
+        // If the configs are rejected together, apply them one by one. The mirror's coordinator reports the configs
+        // that remain unapplied.
         guard !entries.isEmpty, !attempt(entries) else { return }
         for entry in entries { _ = attempt([entry]) }
     }
 
-    /// Rejects a client's change of a config that a mirrored topic takes from its source. Otherwise compaction could
-    /// remove records that the source keeps, before the mirror has reverted the change.
+    /// Rejects a client's change of a topic config that a cluster mirror copies from the source cluster. The mirror
+    /// would revert such a change, but compaction could meanwhile remove records that the source still has.
     func checkFollowedConfigs(of resource: ConfigResource, in draft: MetadataDraft)
         throws(ControllerError)
     {
@@ -208,8 +217,9 @@ extension Controller {
 
     // MARK: ACLs
 
-    /// Creates the missing ACLs, and removes the ACLs that are no longer wanted if this mirror has created them or if
-    /// they are among `revokedIDs`.
+    /// Makes the ACLs of a cluster mirror equal to `acls`, which come from the source cluster. This method creates the
+    /// missing ACLs. It removes an ACL that is not in `acls` only if this mirror has created the ACL, or if
+    /// `revokedIDs` lists the ACL.
     private mutating func replaceAcls(
         ofMirror name: Identifier, with acls: [ClusterMirrorChange.Acl],
         revoking revokedIDs: [UUID],

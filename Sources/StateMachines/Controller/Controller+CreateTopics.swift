@@ -50,7 +50,7 @@ extension Controller {
         return ControllerResult(validateOnly ? [] : draft.records, results)
     }
 
-    /// Creates a topic within a change of a cluster mirror, and returns the topic's ID.
+    /// Creates a destination topic for a cluster mirror, and returns the topic's ID.
     mutating func createMirroredTopic(_ topic: NewTopic, in draft: inout MetadataDraft)
         throws(ControllerError) -> TopicID
     {

@@ -10,7 +10,8 @@ extension Controller {
         case nothing
         /// A broker was fenced because its heartbeat deadline expired.
         case fenced(BrokerID)
-        /// Brokers that formed a whole ISR were fenced in one change, because all their heartbeat deadlines expired.
+        /// These brokers formed a whole ISR, and the controller fenced them in one metadata change because all their
+        /// sessions had expired.
         case fencedTogether([BrokerID])
         /// Leadership was moved back to preferred replicas.
         case balanced(elections: Int)

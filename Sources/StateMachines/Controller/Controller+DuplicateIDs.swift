@@ -2,7 +2,7 @@ internal import Metadata
 public import Model
 
 /// The processes whose registrations were recently rejected because their broker ID is in use. The active controller
-/// keeps them in memory.
+/// keeps this state only in memory.
 ///
 /// A rejected process is either a restart of the registered broker or a duplicate. To distinguish them, the controller
 /// sends the rejected process's ID to the registered broker in a heartbeat response. If a later heartbeat echoes that

@@ -20,7 +20,8 @@ public struct BrokerHeartbeat: Sendable {
     public var echoedProcessIDs: [UUID] = []
     /// The results of the broker's attempts to connect to other brokers (docs/design/replication.md).
     public var peers: [BrokerID: PeerReachability] = [:]
-    /// True if the response must follow the commit of a new record, as evidence that the quorum can write.
+    /// True if the broker requests that the controller commits a metadata record before responding. The response then
+    /// proves that the quorum can still write.
     public var requestsCommit = false
 
     public init(

@@ -6,7 +6,7 @@ internal import Model
 public struct ValidatedMetadataRecords: Sendable {
     public let records: [MetadataRecord]
     let changes: [MetadataChange]
-    /// The image that results from the records.
+    /// The metadata image after the records have been applied.
     public let image: MetadataImage
 }
 

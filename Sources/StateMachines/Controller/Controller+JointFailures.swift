@@ -5,16 +5,17 @@ internal import Model
 ///
 /// If the controller removed such brokers from an ISR one after the other, it would have to assume that the last broker
 /// has committed records alone. The partition would then stay offline until that particular broker returns. The
-/// controller therefore removes a single broker only when another member of the ISR is known to be alive. Otherwise the
-/// controller removes all members in one change.
+/// controller therefore removes a single broker only if another ISR member is known to be alive. Otherwise the
+/// controller removes all members in one change, which makes every member an eligible leader replica.
 extension Controller {
-    /// The longest time by which the controller delays a fencing while it waits for the other members of an ISR.
+    /// The longest time by which the controller delays fencing a broker, while it waits to learn whether the other
+    /// members of the broker's ISRs have failed too.
     static let jointFailureWaitMax = Duration.seconds(2)
-    /// The interval at which the controller checks whether a delayed fencing can proceed.
+    /// The interval at which the controller checks whether it can fence a broker whose fencing it has delayed.
     static let jointFailureCheckInterval = Duration.milliseconds(20)
 
-    /// Returns the *silent peers* of `broker`. These are the other members of each ISR that contains `broker` and in
-    /// which no other member is known to be alive.
+    /// Returns the brokers that may have failed together with `broker`. This method considers each ISR that contains
+    /// `broker` and in which no other member is known to be alive, and returns the other members of these ISRs.
     func silentPeers(of broker: BrokerID, now: Instant) -> Set<BrokerID> {
         guard image.hasEligibleLeaderReplicas, let liveness = active?.liveness else { return [] }
         // An Apache Kafka broker sends heartbeats too rarely for a missing heartbeat to indicate a failure this early.
@@ -32,9 +33,9 @@ extension Controller {
         return peers.subtracting([broker])
     }
 
-    /// Fences a broker whose session has expired, together with its silent peers whose sessions have also expired.
-    /// While the session of a silent peer has not expired, this method postpones the fencing for up to
-    /// `jointFailureWaitMax`.
+    /// Fences a broker whose session has expired, together with the other members of its ISRs that seem to have failed
+    /// at the same time (`silentPeers`). If the session of such a member has not expired yet, this method postpones the
+    /// fencing for up to `jointFailureWaitMax`.
     mutating func fenceExpiredBroker(_ broker: BrokerID, now: Instant)
         -> ControllerResult<TimerTaskOutcome>
     {
@@ -60,8 +61,9 @@ extension Controller {
             draft.records, expired.isEmpty ? .fenced(broker) : .fencedTogether(failed))
     }
 
-    /// Rejects the registration of a restarted broker while the other members of one of its ISRs are silent. The broker
-    /// retries, and succeeds after a heartbeat of another member, or after all members were fenced together.
+    /// Rejects the registration of a restarted broker if all other members of one of its ISRs may have failed too. The
+    /// broker retries. The registration succeeds after another member has sent a heartbeat, or after the controller has
+    /// fenced all members together.
     func checkNoJointFailure(with known: BrokerRegistration, now: Instant) throws(ControllerError) {
         guard !known.isFenced, !silentPeers(of: known.id, now: now).isEmpty else { return }
         throw ControllerError(
@@ -72,7 +74,8 @@ extension Controller {
 }
 
 extension MetadataDraft {
-    /// Empties each ISR that consists of `failed` brokers, so that all of its members become eligible leaders.
+    /// Empties each ISR that has several members, all of which are `failed` brokers. All members of such an ISR become
+    /// eligible leader replicas (KIP-966).
     fileprivate mutating func emptyISRs(within failed: [BrokerID]) {
         let before = image
         before.forEachPartition { topic, key, partition in

@@ -3,13 +3,15 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// The controller's part in deleting tiered topics, and in *attaching* a topic, which creates the topic from segments
-/// that are already in a bucket (docs/design/tiered-storage.md).
+/// The controller's operations for deleting and for *attaching* tiered topics. To attach a topic is to create the topic
+/// from segments that already exist in remote storage (docs/design/tiered-storage.md).
 extension Controller {
-    /// The highest initial leader epoch of an attached topic. The limit leaves enough epochs for later elections.
+    /// The highest initial leader epoch of a topic that is created from existing remote segments. The limit leaves
+    /// enough epochs for later elections.
     private static let attachedEpochMax = LeaderEpoch(Int32.max / 2)
 
-    /// The configs that the legacy AlterConfigs keeps if a client omits them.
+    /// The configs that store the state of tiered storage. The legacy AlterConfigs request keeps these configs even if
+    /// a client omits them.
     static let tieredStorageStateConfigs = [
         "remote.log.storage.owner.tokens", "remote.log.storage.read.only",
         RestoreSettings.boundaryName,
@@ -30,7 +32,8 @@ extension Controller {
         }
     }
 
-    /// Returns the ID that the request has chosen for an attached topic. Throws if the cluster has used that ID.
+    /// Returns the topic ID that a request has chosen for a topic that is created from existing remote segments. Throws
+    /// if the cluster has already used that ID.
     func attachedID(of topic: NewTopic, _ draft: MetadataDraft) throws(ControllerError) -> TopicID {
         // Kafka reserves the IDs whose upper half is zero.
         guard let (id, epoch) = topic.attachment, id.uuid.high != 0, epoch > .zero,

@@ -18,9 +18,9 @@ public struct TopicUndeletion: Sendable {
     }
 }
 
-/// The undeletion of topics, which has two phases (docs/design/replication.md). First the controller reserves the name,
-/// and the brokers put their copies in place and report them. Then the controller creates the topic with the complete
-/// copies as its ISR. The topic therefore never exists with a leader whose log is missing.
+/// The undeletion of topics, which has two phases (docs/design/replication.md). First the controller reserves the topic
+/// name, and the brokers restore their retained logs and report these logs. Then the controller creates the topic, with
+/// the replicas that have complete logs as the ISR. The topic therefore never has a leader whose log is missing.
 extension Controller {
     /// How long the controller waits for the report of an active broker before it decides without that broker.
     static let undeletionTimeout = Duration.minutes(5)
@@ -211,7 +211,9 @@ extension MetadataDraft {
                 LeaderEpoch(max(previous.leaderEpoch, election.leaderCopy.lastEpoch)).next
             partition.partitionEpoch = PartitionEpoch(previous.partitionEpoch).next
             append(.partition(partition.record(for: PartitionKey(topic.restoredID, Int32(index)))))
-            // The source's markers, or a failover, end the open transactions of a mirrored topic.
+            // Record the end offset of a log with open transactions, so that the restored partition aborts them. A
+            // mirrored topic needs no such abort, because the source's transaction markers or a failover end its
+            // transactions.
             guard election.leaderCopy.hasOpenTransactions, !isMirrored else { continue }
             setState(
                 DeletedTopic.Key.restoredEnd(of: Int32(index)),

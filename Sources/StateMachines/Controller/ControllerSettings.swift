@@ -14,8 +14,9 @@ public struct ControllerSettings: Sendable {
     /// The session timeout of an Apache Kafka broker. This is Kafka's default, as Kafka brokers send a heartbeat every
     /// 2 s.
     public var kafkaSessionTimeout: Duration = .seconds(9)
-    /// The time for which a broker without heartbeats keeps its ID against a process at another address, provided that
-    /// its heartbeat connection is still open (docs/design/replication.md).
+    /// How long the controller reserves the ID of a broker that has stopped sending heartbeats but whose heartbeat
+    /// connection is still open. During that time, a process at another address cannot register with the ID
+    /// (docs/design/replication.md).
     public var silentBrokerIDRetention: Duration = .seconds(30)
     /// The time that a broker has to send a heartbeat on a new connection after losing one (decision 0004).
     public var connectionGrace = connectionGrace
@@ -46,8 +47,9 @@ public struct ControllerSettings: Sendable {
 
     /// The maximum duration of the leadership lease that a heartbeat response grants to a broker (`LeadershipLease`).
     public static let leaseMax = Duration.milliseconds(700)
-    /// The maximum time between the voters' confirmation of the controller's leadership and the arrival of a heartbeat
-    /// for which the controller grants a lease.
+    /// The maximum age of the voters' confirmation of the active controller's leadership, measured when a broker's
+    /// heartbeat arrives. If the confirmation is older, the controller obtains a new confirmation before its response
+    /// grants the broker a leadership lease.
     public static let confirmationAgeMax = Duration.milliseconds(500)
     /// The default time that a broker has to reconnect after losing its heartbeat connection. A broker's leadership
     /// lease must expire before this period or `activationGrace` ends.

@@ -2,10 +2,12 @@ internal import InternalRecords
 public import Metadata
 public import Model
 
-/// The committed offsets of deleted topics, which come back when the topic is undeleted (docs/design/replication.md).
+/// The methods that retain the committed offsets of a deleted topic, and that restore these offsets when the topic is
+/// undeleted (docs/design/replication.md).
 ///
-/// Both steps compare the offsets with the metadata image instead of reacting to one change. A coordinator that was
-/// not running when a topic was deleted or undeleted therefore reaches the same state after it has loaded.
+/// Both operations compare the offsets with the current metadata image instead of reacting to a single metadata change.
+/// A coordinator that was not running when a topic was deleted or undeleted therefore reaches the same state after it
+/// has loaded.
 extension GroupCoordinatorShard {
     private static let retainedOffsetsRetryBackoff = Duration.seconds(1)
 

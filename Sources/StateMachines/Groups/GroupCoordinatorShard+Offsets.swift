@@ -27,13 +27,13 @@ extension GroupCoordinatorShard {
         offsets.groups.filter { $0.value[topic] != nil }.keys.sorted()
     }
 
-    /// Returns true if only the group's members may commit its offsets at present.
+    /// Returns true if the group currently rejects offset commits from clients that are not members.
     public func rejectsOffsetsOfNonMembers(_ group: Identifier) -> Bool {
         validationError(of: OffsetCommit(group, MemberIdentity(""))) != nil
     }
 
     /// Stores the offsets that a cluster mirror has copied from its source, even if the group has members. The source
-    /// has already accepted these offsets, so the limit of the metadata size does not apply.
+    /// has already accepted these offsets, so `offset.metadata.max.bytes` does not apply.
     public mutating func commitMirroredOffsets(
         _ request: OffsetCommit, _ ticket: RequestTicket, now: Instant, time: Timestamp
     ) -> [GroupEffect] {

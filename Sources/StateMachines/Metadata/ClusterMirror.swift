@@ -6,7 +6,8 @@ public import Model
 /// The state is stored in config records of the resource type `clusterMirror`. The mirror and each of its topics have
 /// their own resource.
 public struct ClusterMirror: Sendable {
-    /// The config keys of the state. A message is stored under `<key>.0`, `<key>.1` and so on.
+    /// The config keys under which a mirror's state is stored. A serialized message is split over the keys `<key>.0`,
+    /// `<key>.1` and so on.
     public enum Key {
         public static let revision = "revision"
         public static let definition = "definition"
@@ -23,14 +24,16 @@ public struct ClusterMirror: Sendable {
     /// A number that increases with each change of the mirror or of its topics.
     public let revision: Int64
     public let definition: ClusterMirrorDefinition
-    /// The time at which the search for the newest cut began, or nil if the mirror has no cut.
+    /// The time at which the coordinator began to compute the mirror's newest cut, or nil if the mirror has no cut. A
+    /// cut is the transactionally consistent set of offsets to which a failover truncates the topics.
     public let cutTime: Timestamp?
-    /// True if the group offsets of the newest cut come from the source's `__consumer_offsets`.
+    /// True if the mirror has read the consumer group offsets for a failover directly from the source's
+    /// `__consumer_offsets`. These offsets are then consistent with the mirrored transactions.
     public let hasExactOffsets: Bool
     /// The topics in the order of their names, including the topics that have failed over.
     public let topics: [MirroredTopic]
 
-    /// Returns the time up to which a topic has all records of the source.
+    /// Returns the time up to which a mirrored topic is known to have all records of the source cluster.
     public func cutTime(of state: MirroredTopicState) -> Timestamp {
         state.isInCut ? cutTime ?? .none : Timestamp(state.cutTimeMs)
     }
@@ -122,7 +125,8 @@ extension MetadataImage {
         return names?.split(separator: ",").map { String($0) } ?? []
     }
 
-    /// Returns the time of a mirror's newest cut, or nil if the mirror has no cut.
+    /// Returns the time of a mirror's newest cut (its transactionally consistent failover offsets), or nil if the
+    /// mirror has no cut.
     public func cutTime(ofMirror name: Identifier) -> Timestamp? {
         config(ClusterMirror.Key.cutTime, of: ConfigResource(clusterMirror: name))
             .flatMap { Int64($0) }.map { Timestamp($0) }
@@ -152,12 +156,13 @@ extension MetadataImage {
         return MirroredTopic(id: id, name: topic.name, state: state)
     }
 
-    /// Returns the fence with which the switch of another cluster's mirror has made a topic read-only, or nil.
+    /// Returns the configs that keep a topic read-only because a mirror is switched over from this cluster to another
+    /// cluster. Returns nil if the topic has no such configs.
     public func fence(ofTopic name: Identifier) -> SwitchFence? {
         SwitchFence { config($0, of: ConfigResource(.topic, name)) }
     }
 
-    /// Returns the group offsets of a mirrored topic's newest cut.
+    /// Returns the consumer group offsets that a failover of the mirrored topic would commit in this cluster.
     public func mirroredGroupOffsets(of id: TopicID) -> MirroredGroupOffsets {
         message(ClusterMirror.Key.groupOffsets, of: ConfigResource(mirroredTopic: id))
             ?? MirroredGroupOffsets()

@@ -23,7 +23,8 @@ public struct ConfigResourceKind: Hashable, Sendable, RawRepresentable {
     /// The state of a deleted topic (`DeletedTopic`). The code is Kafka's UNKNOWN type, which no request can read or
     /// write, and whose records Kafka skips or stores without acting on them.
     public static let deletedTopic = ConfigResourceKind(rawValue: 0)
-    /// The state of a cluster mirror (`ClusterMirror`). Kafka defines no such code, and treats it like UNKNOWN.
+    /// The resource type for the state of a cluster mirror (`ClusterMirror`). Apache Kafka does not define this type
+    /// code, and treats the code like UNKNOWN.
     public static let clusterMirror = ConfigResourceKind(rawValue: 1)
     public static let topic = ConfigResourceKind(rawValue: 2)
     public static let broker = ConfigResourceKind(rawValue: 4)

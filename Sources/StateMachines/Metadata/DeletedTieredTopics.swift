@@ -10,7 +10,7 @@ public enum DeletedTieredTopics {
     static let idsPerConfigMax = 1_000
     private static let allBrokers = ConfigResource(.broker, "")
 
-    /// Returns true if `name` is the name of one of the configs.
+    /// Returns true if `name` is one of the configs that list the IDs of deleted tiered topics.
     public static func isConfig(_ name: String) -> Bool { name.hasPrefix(configName) }
 
     /// Returns the IDs of all deleted tiered topics, in their text form.
@@ -18,7 +18,7 @@ public enum DeletedTieredTopics {
         Set(image.config(of: allBrokers).keys.filter(isConfig).flatMap { ids(of: $0, in: image) })
     }
 
-    /// Returns the new values of the configs that change if `added` is added to the list.
+    /// Returns the config changes that add the topic IDs `added` to the list of deleted tiered topics.
     public static func changes(adding added: [String], to image: MetadataImage)
         -> [(name: String, value: String)]
     {

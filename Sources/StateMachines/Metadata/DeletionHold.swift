@@ -3,19 +3,23 @@ public import Model
 /// The set of nodes that must not delete records, because the metadata comes from a quorum recovery and may be outdated
 /// (docs/design/quorum.md).
 ///
-/// `storage recover-quorum` starts the hold, and `metadata-quorum confirm-recovery` ends it for the brokers that are
-/// running. The hold is a cluster-wide broker config, so it arrives in the same snapshot as the metadata that may be
-/// outdated. No node can therefore act on that metadata without knowing the hold.
+/// `martlet storage recover-quorum` suspends the deletions. `martlet metadata-quorum confirm-recovery` resumes them on
+/// the brokers that are running. The set is stored in a cluster-wide broker config, so it arrives in the same snapshot
+/// as the possibly outdated metadata. No node can therefore act on that metadata without knowing that deletions are
+/// suspended.
 public struct DeletionHold: Hashable, Sendable {
-    /// The config that stores the hold as a list of broker IDs. The entry `*` stands for all nodes.
+    /// The name of the config that lists the IDs of the brokers that must not delete records until a quorum recovery is
+    /// confirmed. The entry `*` stands for all nodes.
     public static let configName = "quorum.recovery.unconfirmed.brokers"
-    /// The config that stores the metadata offset of the latest recovery. It stays set after the confirmation.
+    /// The name of the config that stores the metadata offset of the latest quorum recovery. The config stays set after
+    /// an operator has confirmed the recovery.
     public static let recoveryOffsetConfigName = "quorum.recovery.offset"
 
-    /// True until the first confirmation. The hold then also covers the controllers, and the brokers that the recovered
-    /// metadata does not know.
+    /// True until an operator first confirms the quorum recovery. Until then, deletions are suspended on all nodes,
+    /// including the controllers and the brokers that the recovered metadata does not know.
     public let coversAllNodes: Bool
-    /// The brokers that stay covered until a confirmation has examined them.
+    /// The brokers on which deletions stay suspended until an operator confirms the quorum recovery while these brokers
+    /// are running.
     public let brokers: Set<BrokerID>
 
     public init(coversAllNodes: Bool, brokers: Set<BrokerID>) {
@@ -23,29 +27,29 @@ public struct DeletionHold: Hashable, Sendable {
         self.brokers = brokers
     }
 
-    /// Parses the config's value. Every entry that is not a broker ID counts as `*`, so a malformed value deletes
-    /// nothing.
+    /// Parses the value of the config `configName`. An entry that is not a broker ID counts as `*`, so a malformed
+    /// value suspends deletions on all nodes.
     public init(configValue: String?) {
         let entries = (configValue ?? "").split { $0 == "," || $0 == " " }
         let ids = entries.compactMap { Int32($0) }.map { BrokerID($0) }
         self.init(coversAllNodes: ids.count < entries.count, brokers: Set(ids))
     }
 
-    /// The config's value, or nil if the hold covers no node.
+    /// The value for the config `configName`, or nil if deletions are not suspended on any node.
     public var configValue: String? {
         let entries = (coversAllNodes ? ["*"] : []) + brokers.sorted().map { "\($0.rawValue)" }
         return entries.isEmpty ? nil : entries.joined(separator: ",")
     }
 
-    /// Returns true if the node must keep the records that the metadata would make it delete.
+    /// Returns true if deletions are suspended on `node`. The node must then keep its records even if the metadata
+    /// requires their deletion.
     public func covers(_ node: BrokerID) -> Bool { coversAllNodes || brokers.contains(node) }
 
-    /// Returns the hold that remains after an operator has confirmed the recovery.
+    /// Returns the nodes on which deletions stay suspended after an operator has confirmed the quorum recovery.
     ///
-    /// - Parameters:
-    ///   - examined: The brokers whose set-aside records the confirmation has checked.
-    ///   - registered: All registered brokers. A covered broker that was not examined stays covered, because it may
-    ///     have records that the operator has not seen.
+    /// - Parameter examined: The brokers whose set-aside records the confirmation has checked.
+    /// - Parameter registered: All registered brokers. Deletions stay suspended on a broker that was not examined,
+    ///   because that broker may have records that the operator has not seen.
     public func confirmed(for examined: Set<BrokerID>, among registered: [BrokerID]) -> DeletionHold
     {
         DeletionHold(

@@ -106,8 +106,9 @@ public struct MetadataPosition: Hashable, Sendable {
         self.timestamp = timestamp
     }
 
-    /// The private tagged field of DescribeCluster in which a broker returns the term of its position, as an int32. The
-    /// broker's health report has the offset (docs/design/quorum.md).
+    /// The tag of a Martlet-specific field of DescribeCluster. In that field, a broker returns the Raft term of the
+    /// last metadata record that it has applied, as an int32. The broker's health report contains the offset of that
+    /// record (docs/design/quorum.md).
     public static let termTag: UInt32 = 0x4d77
 
     /// The position before the first record of the metadata log.

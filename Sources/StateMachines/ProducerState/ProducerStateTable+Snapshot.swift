@@ -113,10 +113,11 @@ extension ProducerStateEntry {
 }
 
 extension ProducerStateTable {
-    /// Adds the producers of `source` whose batches all lie below `logStart`, because a copy of the log has no batch
-    /// from which it could derive them. Returns true if the table has changed.
+    /// Copies from `source` the state of the producers whose batches all lie below `logStart`. A copy of the log cannot
+    /// rebuild that state, because the copy has no batch of these producers. Returns true if this table has changed.
     ///
-    /// Their open transactions are not added. Such a transaction has no record left, and its marker may be gone too.
+    /// The open transactions of these producers are not copied. Such a transaction has no record left, and its marker
+    /// may be gone too.
     @discardableResult
     public mutating func inheritProducers(of source: ProducerStateTable, below logStart: Offset)
         -> Bool

@@ -42,9 +42,9 @@ extension ProducerStateTable {
         mapEndOffset = offset
     }
 
-    /// The producer ID of the marker at which the table forgets every producer without an open transaction. The
-    /// failover of a mirrored topic appends that marker if the source's producer IDs may also be in use in this cluster
-    /// (decision 0380). No coordinator assigns this ID.
+    /// A reserved producer ID, which no coordinator assigns. A transaction marker with this ID makes the partition
+    /// discard the state of every producer that has no open transaction. The failover of a mirrored topic appends such
+    /// a marker if the source cluster's producer IDs may also be in use in this cluster (decision 0380).
     public static let resetProducerID = ProducerID(.max)
 
     /// Completes the producer's open transaction on this partition, if it has one.

@@ -1,10 +1,10 @@
 public import Model
 
-/// The confirmation of the leadership without a write, like ReadIndex (Ongaro's dissertation §6.4). Broker leases
-/// depend on it (decision 0010).
+/// The methods with which the Raft leader confirms that it still leads, without writing a record. The technique
+/// resembles ReadIndex (Ongaro's dissertation §6.4). The brokers' leadership leases depend on it (decision 0010).
 ///
-/// The leader repeats BeginQuorumEpoch. If a majority of the voters accepts the request, no later term had a leader at
-/// the time of sending, and these voters start no election for a fetch timeout.
+/// The leader sends BeginQuorumEpoch again. If a majority of the voters accepts the request, no later term had a leader
+/// when the request was sent. These voters also start no election until their fetch timeout has expired.
 extension Raft {
     /// The latest time for which a majority of the voters has confirmed this replica's leadership. The value is
     /// `.distantFuture` for a sole voter, and nil if this replica is not the leader or has no confirmation yet.
@@ -16,7 +16,8 @@ extension Raft {
         return times.count < voters.majority ? nil : times.sorted(by: >)[voters.majority - 1]
     }
 
-    /// Makes the leader send BeginQuorumEpoch until `confirmedAt` has reached `now`. Other replicas ignore the call.
+    /// Makes the leader send BeginQuorumEpoch until a majority of the voters has confirmed its leadership as of `now`.
+    /// A replica that is not the leader ignores the call.
     public mutating func requestConfirmation(now: Instant, _ effects: inout [Effect]) {
         defer { assertInvariants() }
         guard isLeader else { return }
@@ -24,7 +25,8 @@ extension Raft {
         finishEvent(now: now, &effects)
     }
 
-    /// Returns the voters that have not accepted the latest confirmation request, or no voters once a majority has.
+    /// Returns the voters that have not yet accepted a BeginQuorumEpoch since the latest call of `requestConfirmation`.
+    /// The result is empty once a majority has accepted such a request.
     func unconfirmedVoters(of leader: Leader) -> [ReplicaKey] {
         guard let requested = leader.confirmationRequestedAt else { return [] }
         func isCurrent(_ time: Instant?) -> Bool { time.map { $0 >= requested } ?? false }
@@ -32,9 +34,11 @@ extension Raft {
         return otherVoters.map(\.key).filter { !isCurrent(leader.confirmations[$0]) }
     }
 
-    /// Restarts a follower's fetch timeout after it has accepted BeginQuorumEpoch, because the leader may now grant
-    /// leases. A follower that has lost its connection keeps its short timeout. If that follower is elected, it waits
-    /// for these leases (docs/design/replication.md).
+    /// Restarts a follower's fetch timeout after the follower has accepted BeginQuorumEpoch. The leader grants leases
+    /// to brokers on the assumption that no election starts during that timeout.
+    ///
+    /// A follower that has lost its connection to the leader keeps its short timeout. If that follower is elected, it
+    /// waits until these leases have expired (docs/design/replication.md).
     mutating func postponeElection(now: Instant) {
         guard case .follower(let state) = role, !state.suspectsLeaderFailure,
             !state.isLeaderRejected

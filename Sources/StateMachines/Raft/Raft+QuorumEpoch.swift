@@ -137,8 +137,9 @@ extension Raft {
         finishEvent(now: now, &effects)
     }
 
-    /// Reports whether the application is hung. While it is hung, the replica starts no elections, and a leader
-    /// resigns. A sole voter keeps its role, because no other replica could take over.
+    /// Informs Raft whether the application on top of it (the controller) is hung. While the application is hung, the
+    /// replica starts no elections, and a leader resigns. A sole voter keeps its role, because no other replica could
+    /// take over.
     public mutating func setApplicationHung(_ isHung: Bool, now: Instant, _ effects: inout [Effect])
     {
         defer { assertInvariants() }

@@ -19,7 +19,8 @@ extension Raft {
     var fetchTimeout: Duration { configuration.fetchTimeout + timeoutExtension }
     var requestTimeout: Duration { configuration.requestTimeout + timeoutExtension }
 
-    /// True if slow syncs extend the timeouts. Only further calls of `logSyncTook` can end that extension.
+    /// True if the Raft timeouts are currently extended because recent log syncs were slow. The extension ends only
+    /// after `logSyncTook` has reported faster syncs.
     public var hasSlowSyncs: Bool { backoff.hasSlowSyncs }
 
     /// Records how long a sync of the log took.

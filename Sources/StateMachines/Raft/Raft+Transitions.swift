@@ -235,7 +235,8 @@ extension Raft {
             becomeProspective(now: now, &effects)
         case .follower(let state):
             guard state.fetchDeadline <= now else { return }
-            // A voter that cannot start an election must still let another voter win its pre-vote.
+            // The fetch timeout has expired, but this voter cannot start an election. Clear `hasLeaderContact` anyway,
+            // so that this voter grants the pre-votes of other voters.
             guard canBecomeCandidate else {
                 return withFollowerState { $0.hasLeaderContact = false }
             }

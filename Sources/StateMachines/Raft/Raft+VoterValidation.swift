@@ -120,9 +120,10 @@ extension Raft {
             in: voters.removing(voter), since: now - checkQuorumTimeout)
     }
 
-    /// Rejects a voter set in which no majority has fetched since the given time. A voter set takes effect when it is
-    /// appended, so without an active majority the quorum could neither commit the change nor undo it. Kafka has no
-    /// such check.
+    /// Returns an error response unless a majority of the voters in `remaining` has fetched since the time `since`.
+    ///
+    /// A new voter set takes effect as soon as it is appended. Without an active majority, the quorum could neither
+    /// commit the change nor undo it. Kafka has no such check.
     func rejectionIfMajorityIsInactive(in remaining: VoterSet, since: Instant)
         -> Response.VoterChangeResponse?
     {
@@ -130,7 +131,7 @@ extension Raft {
         let inactive = remaining.voters.filter { voter in
             guard !voter.matches(key) else { return false }
             guard let progress = state.progress(of: voter) else { return true }
-            // A voter whose disk is full keeps fetching, but never catches up.
+            // Also count a voter as inactive if it fetches but does not catch up, as a voter with a full disk does.
             return progress.lastFetch < since
                 || progress.lastCaughtUpTime + checkQuorumTimeout < progress.lastFetchTime
         }

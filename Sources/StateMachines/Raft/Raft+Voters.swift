@@ -47,12 +47,14 @@ extension Raft {
         beginVoterChange(
             .awaitingFetches(removing: remove.voter, since: now), token: token,
             waitsForCommit: true, deadline: now + checkQuorumTimeout)
-        // Complete the delayed fetches, so that the voters send their next fetches at once.
+        // Respond to the parked Fetch requests now, so that the voters fetch again at once and thereby show that they
+        // are alive.
         expireDelayedFetches(now: .distantFuture, &effects)
     }
 
-    /// Proposes a requested removal once a majority of the remaining voters has fetched since the request. An earlier
-    /// Fetch is no evidence, because its sender may have failed just before the request. Runs at the end of an event.
+    /// Proposes the requested removal of a voter once a majority of the remaining voters has fetched since the request.
+    /// An earlier Fetch does not count, because its sender may have failed just before the request. This method runs
+    /// after each event that the state machine handles.
     mutating func advanceVoterRemoval(now: Instant, _ effects: inout [Effect]) {
         guard case .leader(let state) = role, let change = state.change,
             case .awaitingFetches(let voter, let since) = change.step

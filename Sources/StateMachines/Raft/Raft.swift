@@ -47,7 +47,8 @@ public struct Raft: Sendable {
     /// The latest term that the timeout backoff has counted as an election round.
     var countedTerm: Term
     var isShuttingDown = false
-    /// Whether the application cannot act as the leader at present (`setApplicationHung`).
+    /// True while the application on top of Raft (the controller) is hung and cannot act as the leader. See
+    /// `setApplicationHung`.
     var isApplicationHung = false
     /// Whether this replica lost durable log data and has not yet caught up with everything committed.
     var hasLostLogData: Bool

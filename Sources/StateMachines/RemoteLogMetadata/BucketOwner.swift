@@ -1,25 +1,27 @@
 public import Model
 
-/// The contents of the owner object, which names the only cluster that may upload and delete objects with a key prefix
-/// (docs/design/tiered-storage.md).
+/// The contents of the *owner object* in the tiered storage bucket. That object names the only cluster that may upload
+/// and delete objects under a key prefix (docs/design/tiered-storage.md). It keeps a cluster that runs on copied disks
+/// from deleting the original cluster's segments.
 ///
 /// The first line is the cluster ID. Each further line has the form `name=value`.
 public struct BucketOwner: Hashable, Sendable {
-    /// The reason why a broker does not belong to the owner.
+    /// The reason why a broker does not count as part of the cluster that owns the bucket's key prefix.
     public enum Denial: Hashable, Sendable {
         case otherCluster
-        /// The cluster ID matches, but the owner has no broker at this broker's address.
+        /// The cluster ID matches, but the owning cluster has no broker at this broker's address.
         case otherAddresses
-        /// The broker's cluster metadata lacks the owner's token.
+        /// The broker's cluster metadata lacks the current ownership token, so the metadata is an outdated copy.
         case outdatedMetadata
     }
 
-    /// The properties of a broker process that differ in a process that runs on a copy of the broker's disks
+    /// The properties that distinguish a broker process from a process that runs on a copy of the broker's disks
     /// (docs/design/tiered-storage.md).
     public struct BrokerIdentity: Hashable, Sendable {
         /// The incarnation ID with which the process has registered.
         public let incarnation: String
-        /// A text without white space that identifies the broker's directory until the machine is rebooted.
+        /// A text without white space that identifies the broker's metadata directory until the machine is rebooted.
+        /// The text consists of the kernel's boot ID and the directory's device and inode numbers.
         public let location: String
 
         public init(incarnation: String, location: String) {
@@ -27,39 +29,45 @@ public struct BucketOwner: Hashable, Sendable {
         }
     }
 
-    /// The cluster-wide config that lists the tokens which the cluster has issued, with the newest token last.
+    /// The name of the cluster-wide config that lists the ownership tokens which the cluster has issued, with the
+    /// newest token last. A cluster may change the bucket only if this list contains the token that is stored in the
+    /// bucket.
     public static let tokensConfigName = "remote.log.storage.owner.tokens"
     /// The broker setting that forbids all changes of the bucket.
     public static let readOnlyConfigName = "remote.log.storage.read.only"
-    /// The broker setting that lets a cluster take the prefix over automatically if the owner does not reject its
-    /// claim.
+    /// The name of the broker setting that lets a cluster take over the bucket's key prefix automatically, if the
+    /// owning cluster does not object in time.
     public static let automaticTakeOverConfigName = "remote.log.storage.auto.take.over.enable"
-    /// The maximum size of the owner object in bytes.
+    /// The maximum size in bytes of the object that stores the bucket's owner.
     public static let sizeMax = 256 << 10
     private static let renewalInterval = Duration.minutes(5)
-    /// The minimum number of tokens that the config keeps, so that a delayed write of an older owner object does not
-    /// fence any broker.
+    /// The minimum number of ownership tokens that the cluster metadata keeps. A delayed write can put an older token
+    /// back into the bucket, and that token must not lock the cluster's own brokers out.
     private static let tokensMin = 16
 
     public let clusterID: String
-    /// The token, or nil before the first renewal.
+    /// The current ownership token, or nil before the first token was issued. A broker may change the bucket only if
+    /// its cluster metadata contains this token.
     public var token: String?
-    /// The inter-broker addresses of the owner's brokers. An empty list accepts every address.
+    /// The inter-broker addresses of the owning cluster's brokers. An empty list accepts every address.
     public var addresses: [String] = []
-    /// The offset of the cluster metadata when the token was issued.
+    /// The offset of the metadata log at the time when the ownership token was issued.
     public var metadataOffset = Offset.none
-    /// The time at which the token was issued.
+    /// The time at which the ownership token was issued.
     public var renewalTime = Timestamp(0)
-    /// The random ID of a pending `OwnershipClaim`, or nil. A confirmed broker rejects a claim by removing the ID.
+    /// The random ID of a pending request to take over the key prefix (`OwnershipClaim`), or nil. A running broker of
+    /// the owning cluster rejects the request by removing the ID.
     public var claim: String?
-    /// The incarnation IDs of the registered brokers, as a confirmed broker has last seen them.
+    /// The incarnation IDs of the owning cluster's registered brokers. A process with one of these IDs is known not to
+    /// run on copied disks.
     private var incarnations: [String] = []
-    /// The location at which each broker was last confirmed.
+    /// For each broker of the owning cluster, the `BrokerIdentity.location` at which the broker last ran. A process at
+    /// one of these locations is known not to run on copied disks.
     private var locations: [BrokerID: String] = [:]
 
     public init(clusterID: String) { self.clusterID = clusterID }
 
-    /// Parses the owner object, and ignores unknown lines.
+    /// Parses the object that stores the bucket's owner. Unknown lines are ignored.
     public init(parsing text: String) {
         let lines = text.split(whereSeparator: \.isWhitespace)
         clusterID = String(lines.first ?? "")
@@ -91,11 +99,11 @@ public struct BucketOwner: Hashable, Sendable {
         return lines.joined(separator: "\n") + "\n"
     }
 
-    /// Returns nil if a broker with these properties belongs to the owner.
+    /// Returns the reason why a broker is not part of the cluster that owns the key prefix, or nil if the broker is
+    /// part of that cluster.
     ///
-    /// - Parameters:
-    ///   - address: The broker's inter-broker address, or nil to omit the comparison of addresses.
-    ///   - tokens: The value of the config `tokensConfigName` in the broker's cluster metadata.
+    /// - Parameter address: The broker's inter-broker address, or nil to omit the comparison of addresses.
+    /// - Parameter tokens: The value of the config `tokensConfigName` in the broker's cluster metadata.
     public func denial(clusterID: String, address: String?, tokens: [String]) -> Denial? {
         guard clusterID == self.clusterID else { return .otherCluster }
         if let address, !addresses.isEmpty, !addresses.contains(address) { return .otherAddresses }
@@ -103,37 +111,42 @@ public struct BucketOwner: Hashable, Sendable {
         return nil
     }
 
-    /// Returns true if the owner should issue a new token, which fences all existing copies of its metadata.
+    /// Returns true if the owning cluster should issue a new ownership token. A new token locks out every cluster that
+    /// runs on an earlier copy of the metadata.
     ///
-    /// - Parameter changeOffset: The metadata offset of the latest change that an outdated copy must not undo.
+    /// - Parameter changeOffset: The metadata offset of the latest change that such a copy must not undo.
     public func needsRenewal(changeOffset: Offset, now: Timestamp) -> Bool {
         let age = now - renewalTime
-        // A time in the future means that a clock is wrong, and must not suspend the renewals.
+        // Also renew the token if its renewal time is far in the future. A wrong clock must not suspend the renewals.
         return token == nil || metadataOffset < changeOffset || age >= Self.renewalInterval
             || age <= .zero - Self.renewalInterval
     }
 
-    /// Returns true if a broker that belongs to the owner cannot be part of a copy of the cluster. That is the case if
-    /// the broker runs at the location of a confirmed broker, or if a confirmed broker has seen its registration. After
-    /// a take-over, the object has no locations, and every broker that has the new token is confirmed.
+    /// Returns true if a broker is known to be part of the original owning cluster, and not of a cluster on copied
+    /// disks. Such a broker is called *confirmed*, and only a confirmed broker deletes segments.
+    ///
+    /// A broker is confirmed if this object lists its location or its incarnation ID. After a takeover, this object
+    /// lists no locations, and every broker that has the new token is confirmed.
     public func confirms(_ broker: BrokerIdentity) -> Bool {
         locations.isEmpty || lists(broker)
     }
 
-    /// Returns true if the object names the broker's location or incarnation. Such a broker may change its address.
+    /// Returns true if this object lists the broker's location or incarnation ID. Such a broker is accepted at any
+    /// address.
     public func lists(_ broker: BrokerIdentity) -> Bool {
         locations.values.contains(broker.location) || incarnations.contains(broker.incarnation)
     }
 
-    /// Returns the object with which a cluster takes the prefix over after its claim has succeeded. The object names no
-    /// broker of the former owner.
+    /// Returns the new contents of this object for a cluster that takes over the bucket's key prefix. The result names
+    /// no broker of the former owner.
     public func takenOver(byBrokersAt addresses: [String]) -> BucketOwner {
         var next = self
         (next.addresses, next.claim, next.incarnations, next.locations) = (addresses, nil, [], [:])
         return next
     }
 
-    /// Records the location of a confirmed broker, confirms the other brokers of its cluster, and rejects any claim.
+    /// Records that `broker`, which is known to be part of the original owning cluster, runs at `location`. Also lists
+    /// the incarnation IDs of all registered brokers, and rejects any pending request to take over the key prefix.
     ///
     /// - Parameter registered: The incarnation ID of each registered broker.
     public mutating func confirm(
@@ -145,7 +158,8 @@ public struct BucketOwner: Hashable, Sendable {
         locations[broker] = location
     }
 
-    /// Returns the oldest of `tokens` if the list has grown too long. The result never contains the owner's token.
+    /// Returns the oldest ownership tokens in `tokens`, which can be removed because the list has grown too long. The
+    /// result never contains the current token.
     public func obsoleteTokens(among tokens: [String]) -> [String] {
         guard tokens.count >= 2 * Self.tokensMin else { return [] }
         return tokens.dropLast(Self.tokensMin).filter { $0 != token }

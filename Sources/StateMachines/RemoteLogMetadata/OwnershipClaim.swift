@@ -1,32 +1,37 @@
 public import Model
 
-/// The progress of a broker's claim to the prefix of a bucket (docs/design/tiered-storage.md).
+/// The progress of a broker's attempt to take over a key prefix in the tiered storage bucket
+/// (docs/design/tiered-storage.md).
 ///
-/// A cluster that has the owner's token but no confirmed broker is either the owner after a reboot or a move, or a copy
-/// of the owner. The cluster writes a claim to the owner object. A running owner removes the claim within one task
-/// interval, so a claim that stays shows that no other cluster is using the prefix.
+/// After all machines have rebooted or moved, the owning cluster is indistinguishable from a cluster that runs on
+/// copies of its disks. Such a cluster therefore writes a random ID, the *claim*, to the object that names the bucket's
+/// owner. A running owner removes the claim within one interval of its tiered storage task. A claim that remains shows
+/// that no other cluster is using the prefix.
 public struct OwnershipClaim: Sendable {
     public enum Step: Hashable, Sendable {
-        /// Write a new claim to the owner object.
+        /// Write a new takeover request to the object that names the bucket's owner.
         case write
         case wait
-        /// Replace the owner object, because the owner has not rejected the claim.
+        /// Take over the key prefix, because the current owner has not rejected the takeover request.
         case takeOver
     }
 
-    /// The number of reads, one per task interval, that must find the same claim. Counting reads instead of time
-    /// excludes an outage of the store, during which the owner cannot reject the claim.
+    /// The number of periodic reads that must find the same takeover request in the bucket before the takeover
+    /// proceeds. Counting reads instead of time excludes an outage of the object store, during which the owner cannot
+    /// reject the request.
     private static let readsMin = 10
-    /// The minimum age of a successful claim, which applies if the task interval is short.
+    /// The minimum time for which a takeover request must remain in the bucket. This limit matters if the periodic
+    /// reads are frequent.
     private static let ageMin = Duration.seconds(15)
 
     private var pending: (id: String, since: Instant, reads: Int)?
 
     public init() {}
 
-    /// Processes the result of a periodic read of the owner object.
+    /// Processes a periodic read of the object that names the bucket's owner, and returns the next step.
     ///
-    /// - Parameter id: The claim in the owner object, which any broker may have written.
+    /// - Parameter id: The ID of the takeover request in that object, or nil if it has none. Any broker may have
+    ///   written the request.
     public mutating func ownerObjectRead(claim id: String?, at now: Instant) -> Step {
         guard let id else {
             pending = nil

@@ -124,10 +124,12 @@ extension RemoteLog {
         }
     }
 
-    /// Returns true if `segment` is damaged, and intact segments have all its records at and above `start`. The leader
-    /// deletes such a segment, so that a rebuilt index does not prefer it to the intact segments.
+    /// Returns true if the remote segment is damaged, and intact remote segments contain all its records at and above
+    /// `start`. The leader deletes such a segment, so that a later rebuild of the remote log metadata from the bucket
+    /// cannot prefer the damaged segment.
     private func isReplaced(_ segment: RemoteSegmentMetadata, from start: Offset) -> Bool {
-        // A segment with other records may be the only copy of another cluster's records.
+        // Keep a segment whose records differ from the leader's log, because it may be the only copy of another
+        // cluster's records.
         guard list.isDamaged(segment), !list.hasOtherRecords(segment) else {
             return false
         }

@@ -45,12 +45,13 @@ public struct RemoteLog: Sendable {
         return nil
     }
 
-    /// Returns the part that starts at `offset`, or nil if no matching segment contains that offset. If several
-    /// segments match, this method returns the part with the highest end offset.
+    /// Returns the range of a remote segment that serves the log from `offset` on, or nil if no matching segment
+    /// contains that offset. If several segments match, this method returns the range with the highest end offset.
     ///
-    /// A withdrawn segment is used only if no other segment matches, because compaction may have changed the records
-    /// before the leader uploaded them again. For a local offset, the withdrawn segment must also count as uploaded.
-    /// The same rules apply to a damaged segment.
+    /// A segment is *withdrawn* if a leader has announced its deletion because tiered storage was disabled. Such a
+    /// segment is used only if no other segment matches, because compaction may have changed the records before the
+    /// leader uploaded them again. For an offset in the local log, `countsAsUploaded` must also be true for the
+    /// segment. The same rules apply to a damaged segment.
     public func part(at offset: Offset) -> Part? {
         preferredPart(at: offset)
             ?? longestPart(at: offset) {
@@ -58,12 +59,13 @@ public struct RemoteLog: Sendable {
             }
     }
 
-    /// Returns the part that starts at `offset` in a segment that is neither withdrawn nor damaged, or nil.
+    /// Returns the range of a remote segment that serves the log from `offset` on, or nil if there is none. This method
+    /// ignores damaged segments, and segments whose deletion was announced because tiered storage was disabled.
     func preferredPart(at offset: Offset) -> Part? {
         longestPart(at: offset) { !list.isWithdrawn($0) && !list.isDamaged($0) }
     }
 
-    /// Returns the damaged segments with retained records that neither the local log nor an intact segment has.
+    /// Returns the damaged remote segments that hold the only copy of some retained records.
     public func damagedSegments() -> [RemoteSegmentMetadata] {
         guard list.segments.contains(where: list.isDamaged) else { return [] }
         return parts().map(\.segment).filter(list.isDamaged)

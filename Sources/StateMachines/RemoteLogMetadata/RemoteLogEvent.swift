@@ -22,8 +22,9 @@ public struct RemoteLogEvent: Sendable {
     public enum Change: Sendable {
         case added(RemoteSegmentMetadata)
         case updated(id: UUID, state: RemoteSegmentState, customMetadata: SharedBytes?)
-        /// The start of a deleted segment's grace period (docs/design/tiered-storage.md). Apache Kafka reads this
-        /// change as a repeated start of the deletion.
+        /// The event that a deletion mark for the segment was written to the bucket at `time`. The segment's objects
+        /// stay in the bucket for a grace period from that time (docs/design/tiered-storage.md). Apache Kafka reads
+        /// this event as a repeated DELETE_SEGMENT_STARTED.
         case marked(id: UUID, time: Timestamp, customMetadata: SharedBytes?)
 
         /// A placeholder for an event that only records the log start offset. The placeholder refers to no existing
@@ -37,9 +38,10 @@ public struct RemoteLogEvent: Sendable {
             id: withdrawalID, state: .deleteFinished, customMetadata: nil)
         static let withdrawalID = UUID(high: .max, low: .max)
 
-        /// Returns the changes that add a segment which was found in the bucket.
+        /// Returns the remote log metadata events that register a segment which was found in the bucket.
         ///
-        /// - Parameter isDeleted: True if the segment has a deletion mark. The owner then completes the deletion.
+        /// - Parameter isDeleted: True if the bucket has a deletion mark for the segment. The cluster that owns the
+        ///   bucket then completes the deletion.
         public static func indexing(_ segment: RemoteSegmentMetadata, isDeleted: Bool) -> [Change] {
             let state: RemoteSegmentState = isDeleted ? .deleteStarted : .copyFinished
             return [.added(segment), .updated(id: segment.id, state: state, customMetadata: nil)]

@@ -19,9 +19,10 @@ public struct RemoteSegmentList: Sendable {
     private var withdrawnIDs: Set<UUID> = []
     /// The offsets that leaders have uploaded since the last withdrawal, or nil if no such upload has finished.
     private var resumedOffsets: Range<Offset>?
-    /// The time at which the grace period of each deleted segment has started.
+    /// For each deleted segment, the start of the grace period during which the segment's objects stay in the bucket.
     private var markTimes: [UUID: Timestamp] = [:]
-    /// The condition of each segment that is not intact. A foreign segment is not among `segments`.
+    /// The condition of each remote segment that is not intact, by segment ID. The dictionary also has the segments
+    /// that another cluster has uploaded, although `segments` does not contain them.
     private var conditions: [UUID: SegmentCondition] = [:]
 
     public init(topic: Identifier) { self.topic = topic }
@@ -64,21 +65,24 @@ public struct RemoteSegmentList: Sendable {
         conditions[segment.id] != nil
     }
 
-    /// Returns true if a leader has found that `segment` has other records than its log. A replica never restarts its
-    /// log at the end of such a segment.
+    /// Returns true if a leader has found that the remote segment's records differ from the records at the same offsets
+    /// in the leader's log. A replica never restarts its local log at the end of such a segment.
     public func hasOtherRecords(_ segment: RemoteSegmentMetadata) -> Bool {
         conditions[segment.id] == .otherRecords
     }
 
-    /// Returns a key that orders segments by their end offsets, and an intact segment before a damaged segment.
+    /// Returns a sort key that orders segments by their end offsets. For equal end offsets, an intact segment precedes
+    /// a damaged segment.
     func endOrder(of segment: RemoteSegmentMetadata) -> (Offset, Int) {
         (segment.endOffset, isDamaged(segment) ? 1 : 0)
     }
 
-    /// Returns true if the segment is deleted, and the bucket has its deletion mark.
+    /// Returns true if the segment's deletion has started, and an empty object that marks the segment as deleted has
+    /// been written to the bucket.
     public func isMarked(_ segment: RemoteSegmentMetadata) -> Bool { markTimes[segment.id] != nil }
 
-    /// Returns true if the segment is deleted, but its objects must stay in the bucket (docs/design/tiered-storage.md).
+    /// Returns true if the segment was deleted less than `delay` ago, so that its objects must still stay in the bucket
+    /// (docs/design/tiered-storage.md).
     public func isInGracePeriod(
         _ segment: RemoteSegmentMetadata, of delay: Duration, at now: Timestamp
     )
@@ -93,12 +97,13 @@ public struct RemoteSegmentList: Sendable {
         withdrawnIDs.contains(segment.id)
     }
 
-    /// Returns false if `segment` is damaged, or if it is withdrawn and a leader has uploaded, or may still upload, its
-    /// records again.
+    /// Returns true if the records of `segment` count as safely stored in remote storage. The result is false for a
+    /// damaged segment. It is also false for a *withdrawn* segment whose records a leader has uploaded again, or may
+    /// still upload again. A segment is withdrawn if a leader announced its deletion when tiered storage was disabled.
     ///
-    /// After tiered storage is enabled again, the leader uploads all its local records. The records below that first
-    /// upload are either below the log start offset, or stay in their withdrawn segments, because the leader has
-    /// deleted its local copies before the withdrawal was committed.
+    /// After tiered storage is enabled again, the leader uploads all its local records. Any retained records before
+    /// that first upload exist only in withdrawn segments, because the leader deleted its local copies before the
+    /// withdrawal was committed. These segments still count as uploaded.
     func countsAsUploaded(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !isDamaged(segment) else { return false }
         guard isWithdrawn(segment) else { return true }
@@ -176,13 +181,15 @@ public struct RemoteSegmentList: Sendable {
         isDamaged(segment) && finishedSegments(containing: segment.endOffset).count > 1
     }
 
-    /// Records a condition. Returns false if the record is invalid: only a segment that is not in `segments` can be
-    /// foreign, and only a segment in `segments` can have any other condition.
+    /// Records the condition of a remote segment, which `bytes` encodes. Returns false if the encoded value is invalid.
+    /// The condition `foreign` is valid only for a segment that is not in `segments`. Every other condition is valid
+    /// only for a segment in `segments`.
     fileprivate mutating func recordCondition(encodedIn bytes: SharedBytes) -> Bool {
         guard let (id, condition) = SegmentCondition.decode(bytes),
             (index(of: id) == nil) == (condition == .foreign)
         else { return false }
-        // A later verification may have no local records to compare, so it cannot disprove this condition.
+        // Never clear the condition `otherRecords`. A later verification may have no local records to compare, so its
+        // success does not show that the segment's records are correct.
         guard conditions[id] != .otherRecords else { return true }
         conditions[id] = condition == .intact ? nil : condition
         return true

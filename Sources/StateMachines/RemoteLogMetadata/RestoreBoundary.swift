@@ -1,11 +1,11 @@
 public import Model
 
-/// The restore point of a tiered topic that continues the remote segments of its source cluster
-/// (docs/design/backup.md).
+/// The point at which a tiered topic was restored from a backup. The restored topic keeps using the remote segments of
+/// its source cluster up to that point (docs/design/backup.md).
 ///
-/// The restored topic has the ID of the source topic, so both topics use the same object keys. The boundary identifies
-/// the segments that the source cluster has uploaded with records after the restore point. The restored cluster never
-/// indexes these segments, so it neither serves nor deletes them.
+/// The restored topic has the ID of the source topic, so both topics use the same object keys. This value identifies
+/// the source cluster's segments that have records after the restore point. The restored cluster never adds these
+/// segments to its remote log metadata, so it neither serves nor deletes them.
 public struct RestoreBoundary: Hashable, Sendable {
     private let topicID: TopicID
     /// The first leader epoch of the restored cluster. All segments of the source cluster have lower epochs.
@@ -47,11 +47,11 @@ public struct RestoreBoundary: Hashable, Sendable {
         segment.lastEpoch < firstEpoch
     }
 
-    /// Returns true if the restored cluster must not index a segment that was found in the bucket.
+    /// Returns true if the restored cluster must not add a segment from the bucket to its remote log metadata.
     ///
     /// - Parameter localStart: The start of the replica's local log, or nil if the replica has lost its log. A segment
-    ///   of the source cluster is excluded if it reaches into the local log, because the replica would otherwise delete
-    ///   restored records in favour of an object that the source cluster can delete.
+    ///   of the source cluster is excluded if it overlaps the local log. The replica would otherwise delete its local
+    ///   records and rely on an object that the source cluster can delete.
     public func excludes(
         _ segment: RemoteSegmentMetadata, of partition: Int32, localStart: Offset? = nil
     ) -> Bool {

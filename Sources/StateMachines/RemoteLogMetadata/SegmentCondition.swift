@@ -1,8 +1,9 @@
 internal import Bytes
 public import Model
 
-/// A finding about a segment in the bucket, which is recorded in `RemoteLogMetadataTopic` so that it survives restarts
-/// and elections (docs/design/tiered-storage.md). The raw values are the values in the records.
+/// The known state of a remote segment's objects, such as missing or corrupt. The state is recorded in
+/// `RemoteLogMetadataTopic`, so that it survives restarts and elections (docs/design/tiered-storage.md). The raw values
+/// are stored in these records.
 public enum SegmentCondition: Int8, Sendable {
     /// A verification has succeeded. This condition cancels an earlier finding of damage.
     case intact
@@ -10,8 +11,8 @@ public enum SegmentCondition: Int8, Sendable {
     case corruptObject
     /// Another cluster has uploaded the segment, at offsets and leader epochs that this cluster uses for other records.
     case foreign
-    /// The segment is indexed and its objects are intact, but a leader has other records at the same offsets and leader
-    /// epochs (docs/design/tiered-storage.md).
+    /// The segment is in the remote log metadata and its objects are intact, but a leader's log has different records
+    /// at the same offsets and leader epochs (docs/design/tiered-storage.md).
     case otherRecords
 
     /// The reserved segment ID of the remote log metadata events that record a segment's condition, such as a missing
@@ -20,7 +21,7 @@ public enum SegmentCondition: Int8, Sendable {
     static let eventID = UUID(high: .max, low: .max - 1)
     private static let encodedSize = 17
 
-    /// Returns the change that records this condition for a segment.
+    /// Returns the remote log metadata event that records this condition for a segment.
     public func change(of segment: UUID) -> RemoteLogEvent.Change {
         var writer = ByteWriter(capacity: Self.encodedSize)
         writer.uint64(segment.high)

@@ -4,33 +4,36 @@ public import Model
 public struct ReplicaLatency: Equatable, Sendable {
     public let replica: BrokerID
     public let latency: Duration
-    /// False if the replica had nothing to acknowledge since the previous reading, so that `latency` is an older value.
+    /// True if `latency` was measured since the previous reading. The value is false if the replica had nothing to
+    /// acknowledge in that time, so that `latency` is an older measurement.
     public let isCurrent: Bool
     public let isInSync: Bool
 }
 
-/// A stopwatch for the rounds of one replica. A round starts when records are available to the replica, and ends when
-/// the replica acknowledges some of them.
+/// A stopwatch that measures how long one replica takes to acknowledge records. Each measurement is a *round*. A round
+/// starts when records are available to the replica, and ends when the replica acknowledges some of these records.
 ///
 /// A leader's round is one sync. A follower's round is one fetch response, one sync and the next fetch request. The
 /// length of a round therefore depends on the disk and the network link, but not on the follower's backlog.
 struct AcknowledgementTimer: Equatable, Sendable {
-    /// The age at which an unfinished round is reported. It exceeds the longest backoff of a replica fetcher.
+    /// How long a replica may leave records unacknowledged before the ongoing wait is reported as its latency. This
+    /// time exceeds the longest backoff of a replica fetcher.
     static let unfinishedRoundMin = Duration.seconds(2)
 
     private var roundStart: Instant?
-    /// The total length in nanoseconds, and the number, of the rounds that have ended since the previous reading.
+    /// The sum in nanoseconds of the latencies that were measured since the previous reading. `count` is the number of
+    /// these measurements.
     private var total: Int64 = 0
     private var count: Int64 = 0
     private var previousReading: Duration?
 
-    /// Starts a round, unless a round is in progress.
+    /// Starts to measure the time until the replica acknowledges records, unless a measurement is already running.
     mutating func recordsAppended(now: Instant) {
         if roundStart == nil { roundStart = now }
     }
 
-    /// Ends the round in progress, and starts the next round if the replica is still behind. A round in which the
-    /// replica has not advanced carried no records, so it is not measured.
+    /// Ends the running measurement, and starts the next measurement if the replica is still behind. The measurement is
+    /// discarded if the replica has not advanced, because the replica then acknowledged no new records.
     mutating func acknowledged(hasAdvanced: Bool, isBehind: Bool, now: Instant) {
         if hasAdvanced, let roundStart {
             total += now.nanoseconds - roundStart.nanoseconds
@@ -39,13 +42,14 @@ struct AcknowledgementTimer: Equatable, Sendable {
         roundStart = isBehind ? now : nil
     }
 
-    /// True if no round is in progress, and the latency of every finished round has been read.
+    /// True if no measurement is running, and `takeReading` has returned all finished measurements.
     var isIdle: Bool { roundStart == nil && count == 0 }
 
-    /// True if the next reading is a new measurement.
+    /// Returns true if `takeReading` would return a new measurement instead of repeating the previous value.
     func hasMeasurement(at now: Instant) -> Bool { count > 0 || unfinishedRound(at: now) != nil }
 
-    /// Returns the mean length of the rounds since the previous reading, or nil if no round was ever measured.
+    /// Returns the replica's mean acknowledgement latency since the previous call. Repeats the previous value if there
+    /// is no new measurement, and returns nil if the replica was never measured.
     mutating func takeReading(of replica: BrokerID, isInSync: Bool, now: Instant) -> ReplicaLatency?
     {
         let measured = unfinishedRound(at: now) ?? (count > 0 ? .nanoseconds(total / count) : nil)

@@ -15,7 +15,8 @@ struct FollowerProgress: Equatable, Sendable {
     var logStart = Offset.none
     /// The progress of a follower that copies the whole log from its start, or nil if no such copy is in progress.
     var copy: LogCopy?
-    /// The progress of a follower that builds a `LogReplacement`, or nil if the follower builds no replacement.
+    /// The follower's progress in reading this leader's log to rebuild its own log (`LogReplacement`), or nil if the
+    /// follower is not rebuilding its log.
     var replacement: LogCopy?
     var timer = AcknowledgementTimer()
 

@@ -21,8 +21,8 @@ public struct FollowerReplica: Sendable {
     public private(set) var logEnd: Offset
     /// The offset below which records may be acknowledged to the leader. It is the next fetch offset.
     public private(set) var acknowledgedEnd: Offset
-    /// The progress of copying the whole log, which began with an empty log in this leader epoch. The value is nil if
-    /// no such copy is in progress.
+    /// The progress of this follower in fetching the leader's whole log, if the follower started with an empty log in
+    /// this leader epoch. The value is nil if no such copy is in progress.
     private var copy: LogCopy?
 
     public init(
@@ -45,8 +45,11 @@ public struct FollowerReplica: Sendable {
         logEnd = end
     }
 
-    /// Records that fetched batches have arrived. Returns true if they belong to an uninterrupted copy of the whole
-    /// log. Any other batches from which compaction has removed records require a `LogRebuild` (decision 0350).
+    /// Records that fetched batches have arrived. Returns true if the follower has fetched without a long pause since
+    /// its log was empty.
+    ///
+    /// If the result is false and compaction has removed records from the batches, the follower may have missed
+    /// tombstones or transaction markers. The follower then needs a `LogRebuild` (decision 0350).
     ///
     /// - Parameter deleteRetention: The topic's `delete.retention.ms`.
     public mutating func continueCopy(isLogEmpty: Bool, deleteRetention: Duration, now: Instant)
@@ -62,9 +65,11 @@ public struct FollowerReplica: Sendable {
         return copy != nil
     }
 
-    /// Ends the copy if the log has reached the leader's high watermark and has a record of the current leader epoch.
-    /// The leader ends the copy at the next fetch. The high watermark alone is not enough, because a restarted leader
-    /// may have compacted records above its high watermark.
+    /// Ends the follower's initial copy of the leader's log, once the follower has reached the leader's high watermark
+    /// and has a record of the current leader epoch. The leader detects the same condition at the next fetch.
+    ///
+    /// The high watermark alone is not enough, because a restarted leader may have compacted records above its high
+    /// watermark.
     public mutating func endCopyIfComplete(leaderHighWatermark: Offset, lastEpoch: LeaderEpoch?) {
         if logEnd >= leaderHighWatermark, lastEpoch == leaderEpoch { copy = nil }
     }

@@ -2,9 +2,10 @@ public import Model
 
 /// A state machine that detects when a partition leader is isolated from the rest of the cluster.
 ///
-/// An isolated leader receives no metadata, so it cannot learn that the controller has replaced it. The missing
-/// lease alone is no evidence of that: the controller quorum may be slow or down while replication works. A follower
-/// is therefore reported only if it has sent no Fetch request for `timeout` while this broker had no lease.
+/// An isolated leader receives no metadata, so it cannot learn that the controller has replaced it. An expired
+/// leadership lease alone does not show that the leader was replaced, because the controller quorum may be slow or down
+/// while replication works. A follower is therefore reported only if it has sent no Fetch request for `timeout` while
+/// this broker had no lease.
 ///
 /// A follower with a slow disk also fetches late. After each false alarm the timeout doubles, so that a slow cluster
 /// still makes progress. See `docs/design/replication.md`.

@@ -142,8 +142,11 @@ public struct LeaderReplica: Sendable {
         followers[index].logStart = logStart
     }
 
-    /// Updates the `LogCopy` of a follower that has just fetched. A copy begins when a follower with an empty log
-    /// fetches. The copy ends when the follower has reached the high watermark and has a record of this leader epoch.
+    /// Tracks whether a follower is copying the whole log, during which compaction must retain tombstones. Call this
+    /// method after each fetch of the follower.
+    ///
+    /// A copy begins when a follower with an empty log fetches. The copy ends when the follower has reached the high
+    /// watermark and has a record of this leader epoch.
     public mutating func trackCopy(of follower: BrokerID, isLogEmpty: Bool, now: Instant) {
         guard let index = followers.firstIndex(where: { $0.id == follower }),
             let end = followers[index].acknowledgedEnd
@@ -157,7 +160,8 @@ public struct LeaderReplica: Sendable {
         }
     }
 
-    /// Records that a follower reads from `offset` for a `LogReplacement` whose leader section ends at `end`.
+    /// Records that a follower that is rebuilding its log has read from `offset`. The follower needs this leader's
+    /// records below `end`, and compaction must retain tombstones until the follower has reached that offset.
     public mutating func replacementRead(
         by follower: BrokerID, from offset: Offset, upTo end: Offset, now: Instant
     ) {
@@ -205,11 +209,12 @@ public struct LeaderReplica: Sendable {
         return change
     }
 
-    /// Returns true if a follower whose disk is full may join the ISR. The follower must have the whole log, unless
-    /// the leader needs the follower to make the records of earlier epochs readable.
+    /// Returns true if a follower whose disk is full may join the ISR. The follower must have the whole log. The
+    /// exception is a new leader that needs the follower to advance the high watermark over the records of earlier
+    /// epochs.
     ///
-    /// - Parameter receivesWrites: True if the partition accepts writes on a full disk. The follower would leave the
-    ///   ISR again with each write, so it joins only if the ISR is below `min.insync.replicas`.
+    /// - Parameter receivesWrites: True if the partition keeps accepting writes. Each write would remove the follower
+    ///   from the ISR again, so the follower joins only if the ISR is below `min.insync.replicas`.
     public func admitsFullFollower(at offset: Offset, receivesWrites: Bool) -> Bool {
         guard !hasEnoughInSync else { return offset >= logEnd && !receivesWrites }
         return offset >= logEnd || !isHighWatermarkCurrent
@@ -250,7 +255,8 @@ public struct LeaderReplica: Sendable {
 
     // MARK: Slow replicas
 
-    /// The delay before a slow leader repeats a leadership transfer. Apache Kafka's controllers reject every attempt.
+    /// The delay before a slow leader retries the transfer of its leadership. The delay is needed because an Apache
+    /// Kafka controller rejects every such request.
     static let slowHandOverBackoff = Duration.seconds(10)
 
     /// True if a replica has unacknowledged records, or a latency that `takeLatencies` has not returned yet. While
@@ -379,8 +385,8 @@ public struct LeaderReplica: Sendable {
         followers.filter { isAlive($0.id) }.reduce(own) { min($0, $1.logStart) }
     }
 
-    /// Returns true if the controller may elect `follower` without another fetch. Below `min.insync.replicas`, any
-    /// follower may be an eligible leader replica (KIP-966).
+    /// Returns true if the controller may elect `follower` as leader even if the follower sends no further fetch. If
+    /// the ISR is below `min.insync.replicas`, any follower may be an eligible leader replica (KIP-966).
     public func mayBeElected(_ follower: BrokerID) -> Bool {
         !hasEnoughInSync || inMaximalISR(follower) || pendingRemovals.contains(follower)
     }

@@ -73,10 +73,11 @@ public struct LeadershipLease: Hashable, Sendable {
     private var latency = Duration.zero
     /// The maximum time to wait for the heartbeat response that renews an expired lease.
     public static let renewalWaitMax = Duration.seconds(30)
-    /// The time until which requests wait for the lease during a controller change, or nil unless the broker has
-    /// evidence of such a change.
+    /// The time until which client requests may wait for this broker's leadership lease to be renewed during a change
+    /// of the active controller. The value is nil unless the broker has evidence of such a change.
     public private(set) var handoverDeadline: Instant?
-    /// The maximum time that requests wait for the lease during one controller change.
+    /// The maximum time for which client requests wait for the leadership lease during one change of the active
+    /// controller.
     public static let handoverWaitMax = Duration.seconds(10)
 
     public init(_ timeouts: Timeouts) { self.timeouts = timeouts }
@@ -115,8 +116,9 @@ public struct LeadershipLease: Hashable, Sendable {
         shorten(to: granted)
     }
 
-    /// Records evidence that the controller is changing and that this broker is not isolated: the broker has found a
-    /// new controller, or the previous controller has rejected a heartbeat or a connection. The lease is not extended.
+    /// Records evidence that the active controller is changing, which shows that this broker is not isolated. The
+    /// evidence is a newly discovered controller, or a heartbeat or connection that the previous controller has
+    /// rejected. This method does not extend the lease.
     public mutating func handoverObserved(at now: Instant) {
         handoverDeadline = handoverDeadline ?? now + Self.handoverWaitMax
     }

@@ -1,40 +1,43 @@
 public import Model
 
 /// The state machine of a follower that must replace its log with a copy of the leader's log, in one leader epoch
-/// (decisions 0350 and 0507). It decides when the follower starts a `LogReplacement`, and how long the follower stays
-/// out of the ISR for that replacement.
+/// (decisions 0350 and 0507). The state machine decides when the follower starts to build the new log
+/// (`LogReplacement`), and how long the follower stays out of the ISR in the meantime.
 ///
-/// A leader adds a follower to the ISR when the follower fetches at or above the high watermark. The follower
-/// therefore stays out of the ISR by delaying exactly these fetches, which also works with a Kafka leader.
+/// A leader adds a follower to the ISR when the follower fetches at or above the high watermark. The follower therefore
+/// stays out of the ISR by delaying exactly these fetches, which also works with a Kafka leader.
 ///
 /// Invariant: a follower with intact records delays a fetch only while it is certainly outside the ISR and the ISR is
 /// large enough without it, and only during one period of `isrDelayMax`. The delay ends at most `unreplicatedTimeMax`
 /// after the leader has committed a record without the follower.
 public struct LogRebuild: Sendable {
-    /// The longest time for which a follower that has caught up stays out of the ISR to wait for its replacement.
+    /// The longest time for which a follower that has caught up stays out of the ISR while it waits for its log to be
+    /// rebuilt.
     public static let isrDelayMax = Duration.seconds(10)
-    /// The longest time for which the leader may commit records without a follower that delays its fetches. A Kafka
-    /// follower pauses for the same time after a failed fetch (`replica.fetch.backoff.ms`).
+    /// The longest time for which the leader may commit records without a follower that delays its fetches during a log
+    /// rebuild. An Apache Kafka follower pauses for the same time after a failed fetch (`replica.fetch.backoff.ms`).
     static let unreplicatedTimeMax = Duration.seconds(1)
-    /// The longest time for which a follower with damaged or unreliable records waits for an attempt to start. Outside
-    /// the ISR, such a follower receives no records in the meantime.
+    /// The longest time for which a follower with damaged or unreliable records waits for the rebuild of its log to
+    /// start. If the follower is outside the ISR, it fetches no new records during this wait.
     static let queueTimeMax = Duration.seconds(10)
     static let backoff = Duration.seconds(1)
-    /// The maximum backoff. It is longer than the time for which the leader retains its tombstones for an abandoned
-    /// copy, so that repeated failures cannot prevent the removal of tombstones forever.
+    /// The maximum backoff between two attempts to rebuild the log. The backoff is longer than the time for which the
+    /// leader retains its tombstones for an abandoned attempt. Repeated failures therefore cannot prevent the removal
+    /// of tombstones forever.
     static let backoffMax = Duration.seconds(1_800)
 
-    /// The reason why no replacement is being built.
+    /// The reason why the follower is not rebuilding its log at present.
     public enum Obstacle: Equatable, Sendable {
-        /// The log directory has no space for both logs.
+        /// The log directory has no space for the new log beside the current log.
         case noSpace
-        /// A move, the other rebuilds or a lack of file descriptors has delayed the attempt for `queueTimeMax`.
+        /// The rebuild has waited for `queueTimeMax` because of a move between log directories, other rebuilds, or a
+        /// lack of file descriptors.
         case busy
-        /// The previous attempt has failed with this cause.
+        /// The previous attempt to rebuild the log has failed with this cause.
         case failure(String)
     }
 
-    /// The period in which the follower delays its fetches.
+    /// The period in which the follower delays its fetches in order to stay out of the ISR.
     private struct Delay {
         let start: Instant
         /// The follower's log end offset at `start`.
@@ -45,21 +48,25 @@ public struct LogRebuild: Sendable {
         var end: Instant { min(start + isrDelayMax, leaderIdleAt + unreplicatedTimeMax) }
     }
 
-    /// The current attempt, or nil if no replacement is being built.
+    /// The current attempt to build the new log, or nil if no attempt is running.
     public var replacement: LogReplacement?
     public private(set) var obstacle: Obstacle?
     /// The highest high watermark that the leader has returned in this leader epoch.
     private var leaderHighWatermark: Offset?
     private var isOutsideISR: Bool
-    /// The period in which the follower delays its fetches, or nil if no fetch has been delayed yet.
+    /// The period in which the follower delays its fetches in order to stay out of the ISR, or nil if no fetch has been
+    /// delayed yet.
     private var delay: Delay?
-    /// The time since which the next attempt has been waiting to start, or nil if no attempt is waiting.
+    /// The time since which the next attempt to rebuild the log has been waiting to start, or nil if no attempt is
+    /// waiting.
     private var queuedSince: Instant?
     private var failures = 0
     private var retryAt = Instant.zero
 
-    /// - Parameter isOutsideISR: True if the follower has not fetched in this leader epoch yet, and the ISR of this
-    ///   leader epoch excludes the follower. Only the follower's own fetch can change that.
+    /// Creates the state of a follower that must rebuild its log.
+    ///
+    /// - Parameter isOutsideISR: True if the ISR of this leader epoch excludes the follower, and the follower has not
+    ///   fetched in this epoch yet. Only a fetch of the follower can bring it into the ISR.
     public init(isOutsideISR: Bool) { self.isOutsideISR = isOutsideISR }
 
     /// Returns the end of the last batch that may lack records because of the leader's compaction, or nil if the
@@ -99,13 +106,13 @@ public struct LogRebuild: Sendable {
         }
     }
 
-    /// Returns true if the follower may fetch from `logEnd` now, and assumes that the follower then sends that fetch.
+    /// Returns true if the follower may fetch from `logEnd` now. If the result is true, the caller must send that
+    /// fetch.
     ///
-    /// - Parameters:
-    ///   - isNeededInISR: True if the partition rejects writes until another replica joins the ISR, or if the leader is
-    ///     the only member of the ISR.
-    ///   - lacksRecords: True if the follower is outside the ISR and has damaged or unreliable records. Its fetch would
-    ///     acknowledge these records, so the follower waits for as long as a replacement can be built.
+    /// - Parameter isNeededInISR: True if the partition rejects writes until another replica joins the ISR, or if the
+    ///   leader is the only member of the ISR.
+    /// - Parameter lacksRecords: True if the follower is outside the ISR and has damaged or unreliable records. A fetch
+    ///   would acknowledge these records, so the follower waits unless something prevents the rebuild of its log.
     public mutating func admitFetch(
         from logEnd: Offset, isNeededInISR: Bool, lacksRecords: Bool = false, now: Instant
     ) -> Bool {
@@ -122,17 +129,18 @@ public struct LogRebuild: Sendable {
 
     // MARK: Attempts
 
-    /// Returns true if an attempt should start. The follower's log catches up first, so that the replacement does not
-    /// compete with that log for bandwidth.
+    /// Returns true if an attempt to rebuild the log should start now. The follower's current log must first catch up
+    /// with the leader, so that the two logs do not compete for bandwidth.
     public func isAttemptDue(logEnd: Offset, now: Instant) -> Bool {
         replacement == nil && now >= retryAt && logEnd >= leaderHighWatermark ?? .zero
     }
 
-    /// Records the condition that prevents an attempt, or nil if no such condition exists any longer.
+    /// Records the condition that prevents the rebuild of the log from starting. Pass nil if no such condition exists
+    /// any longer.
     public mutating func setObstacle(_ obstacle: Obstacle?) { self.obstacle = obstacle }
 
-    /// Records that an attempt for damaged or unreliable records is due but must wait. Returns the obstacle once the
-    /// wait has reached its limit.
+    /// Records that the rebuild of a log with damaged or unreliable records is due but must wait. Returns `.busy` once
+    /// the wait has lasted for `queueTimeMax`, and nil before that.
     public mutating func attemptQueued(now: Instant) -> Obstacle? {
         let start = queuedSince ?? now
         queuedSince = start
@@ -144,8 +152,8 @@ public struct LogRebuild: Sendable {
         (replacement, obstacle, queuedSince) = (LogReplacement(now: now), nil, nil)
     }
 
-    /// Records that the replacement was discarded. After a failure, the follower joins the ISR with its own log, and
-    /// the next attempt starts after an exponential backoff.
+    /// Records that the partly built new log was discarded. After a failure, the follower joins the ISR with its
+    /// current log, and the next attempt starts after an exponential backoff.
     ///
     /// - Parameter failure: The cause of the failure, or nil if the attempt was only cancelled.
     public mutating func attemptEnded(failure: Obstacle?, now: Instant) {

@@ -1,7 +1,7 @@
 public import Model
 
-/// The state machine of one attempt to build a replacement beside a follower's log, in one leader epoch
-/// (decision 0350). The follower's log stays in service and keeps following the leader.
+/// The state machine of one attempt to build a new log (the *replacement*) beside a follower's current log, in one
+/// leader epoch (decision 0350). The follower's log stays in service and keeps following the leader.
 ///
 /// The replacement has two sections. The *leader section* is a copy of the leader's log below `leaderSectionEnd`. The
 /// *local section* is a copy of the follower's own records from that offset on. No replica has removed a record of the
@@ -11,22 +11,28 @@ public import Model
 /// leader returned records for the leader section. The replacement therefore contains each record that has caused the
 /// leader's compaction to remove an earlier record.
 public struct LogReplacement: Equatable, Sendable {
-    /// The next operation of the caller.
+    /// The next operation that the caller must perform to build the follower's new log.
     public enum Step: Equatable, Sendable {
-        /// Let the leader check whether the follower's log has diverged, and call `matchedLeader` if it has not.
+        /// Check with the leader whether the follower's current log has diverged. Call `matchedLeader` if the log has
+        /// not diverged.
         case compareWithLeader
         /// Read the leader's batches from this offset, and call `copied` or `readFailed`.
         case read(from: Offset)
-        /// Wait for the follower's log to fetch more records.
+        /// Wait until the follower's current log has fetched more records from the leader.
         case waitForLog
-        /// Inform the leader that the leader section is complete, so that it can remove expired tombstones again.
+        /// Inform the leader that the new log has all the batches that it needs from the leader. The leader can then
+        /// remove expired tombstones again.
         case releaseLeader
-        /// Copy the local section, sync the replacement, and swap the logs.
+        /// Copy the remaining records from the follower's current log to the new log, sync the new log, and swap the
+        /// two logs.
         case finish
-        /// Discard the replacement, because the leader may no longer retain its tombstones for this attempt.
+        /// Discard the new log. The copy has paused for so long that the leader may have removed tombstones that the
+        /// new log needs.
         case abandon
     }
 
+    /// The phases of building the new log, and their transitions:
+    ///
     ///     comparing ◀─▶ reading ─▶ released
     private enum Phase: Equatable {
         case comparing
@@ -36,19 +42,19 @@ public struct LogReplacement: Equatable, Sendable {
 
     public private(set) var leaderSectionEnd = Offset.zero
     private var phase = Phase.comparing
-    /// The offset below which the replacement has all of the leader's batches.
+    /// The offset below which the new log has all of the leader's batches.
     private var copiedEnd = Offset.zero
-    /// The highest high watermark at which the leader returned records for the leader section.
+    /// The offset that the follower's current log must reach before its records are copied to the new log. The value is
+    /// the highest high watermark in the leader's responses for the new log.
     private var requiredLogEnd = Offset.zero
     private var progress: LogCopy
 
     public init(now: Instant) { progress = LogCopy(from: .none, now: now) }
 
-    /// Returns the next operation, and assumes that the caller performs it.
+    /// Returns the next operation for building the new log. The caller must perform that operation.
     ///
-    /// - Parameters:
-    ///   - replacementEnd: The log end offset of the replacement.
-    ///   - logEnd: The log end offset of the follower's log.
+    /// - Parameter replacementEnd: The log end offset of the new log.
+    /// - Parameter logEnd: The log end offset of the follower's current log.
     public mutating func nextStep(replacementEnd: Offset, logEnd: Offset, now: Instant) -> Step {
         guard phase != .released else { return .finish }
         guard progress.isUninterrupted(deleteRetention: .zero, now: now) else { return .abandon }
@@ -74,25 +80,27 @@ public struct LogReplacement: Equatable, Sendable {
         phase = .reading
     }
 
-    /// Records that the replacement has all of the leader's batches below `end`.
+    /// Records that the new log has all of the leader's batches below `end`.
     ///
     /// - Parameter highWatermark: The high watermark of the response that contained the batches.
     public mutating func copied(upTo end: Offset, highWatermark: Offset, now: Instant) {
         copiedEnd = max(copiedEnd, min(end, leaderSectionEnd))
         requiredLogEnd = max(requiredLogEnd, highWatermark)
-        // A response that arrives after a long pause must not make the attempt valid again.
+        // Do not count a response as progress after a long pause. The leader may have removed tombstones during the
+        // pause, so the attempt must stay invalid.
         guard progress.isUninterrupted(deleteRetention: .zero, now: now) else { return }
         progress.advanced(to: copiedEnd, now: now)
     }
 
-    /// Records that a read has failed. The next comparison provides the leader's current log start offset.
+    /// Records that a read from the leader has failed. The attempt returns to the divergence check, whose response
+    /// provides the leader's current log start offset.
     public mutating func readFailed() {
         if phase == .reading { phase = .comparing }
     }
 
-    /// Extends the leader section to `end`, because the follower's own records below `end` must be replaced too.
-    /// Returns false if the leader has already been informed that the leader section is complete. The caller must then
-    /// discard the replacement.
+    /// Extends the range that is copied from the leader up to `end`, because the follower's own records below `end`
+    /// must be replaced too. Returns false if the leader was already informed that the copy is complete. The caller
+    /// must then discard the new log.
     public mutating func extendLeaderSection(to end: Offset) -> Bool {
         guard end > leaderSectionEnd else { return true }
         guard phase != .released else { return false }

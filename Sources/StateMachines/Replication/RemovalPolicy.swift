@@ -1,6 +1,7 @@
 public import Model
 
-/// A broker's leadership of a partition in one leader epoch. As evidence, it identifies the sender of a response.
+/// A partition's leader and its leader epoch. A follower uses this value to identify the leader whose response
+/// justifies a removal of records.
 public struct PartitionLeadership: Hashable, Sendable {
     public let leader: BrokerID
     public let epoch: LeaderEpoch
@@ -13,39 +14,48 @@ public struct PartitionLeadership: Hashable, Sendable {
 
 /// The reason why a running replica removes or rewrites records, with the evidence for that reason (decision 0507).
 ///
-/// No reason refers to the ISR or the ELR, because a broker's own view of them can be outdated.
+/// No reason depends on the ISR or on the eligible leader replicas, because a broker's view of these sets can be
+/// outdated.
 public enum RemovalReason: Equatable, Sendable {
-    /// The leader has reported that its log lacks the records (KIP-595).
+    /// The leader has reported that this log diverges from the leader's log, so the records after the divergence must
+    /// be truncated (KIP-595).
     case diverged(PartitionLeadership, mayBeCommitted: Bool)
-    /// The leader's log does not continue this log, so this log restarts at an offset that the leader has returned.
+    /// The leader's log does not continue this log, so the follower discards its log and restarts at an offset that the
+    /// leader has returned.
     case outsideLeaderLog(PartitionLeadership, mayBeCommitted: Bool)
-    /// The leader has returned this log start offset.
+    /// The leader has returned this log start offset, so the follower deletes the records below it.
     case leaderLogStart(PartitionLeadership, Offset)
-    /// The replica was elected, but tiered storage shows that a former leader's log has reached this offset.
+    /// The replica was elected leader, but tiered storage shows that a former leader's log had reached the offset
+    /// `end`. The local log therefore restarts at that offset.
     case behindRemoteLog(end: Offset, mayBeCommitted: Bool)
-    /// The committed state of a cluster mirror ends the log at this offset.
+    /// The committed metadata of a cluster mirror requires the log to be truncated at this offset, for example in a
+    /// failover.
     case mirrorCut(Offset)
-    /// A DeleteRecords request has named this offset, or a former leader has deleted the records below it.
+    /// A DeleteRecords request has deleted the records below this offset, or a former leader has already deleted these
+    /// records.
     case deleteRecords(below: Offset)
-    /// The topic's retention has expired, or the source of a mirrored topic has deleted the records.
+    /// The records have exceeded the topic's retention, or the source cluster of a mirrored topic has deleted the
+    /// records.
     case retention
-    /// The topic has no remote segments, or its config permits their deletion (KIP-950).
+    /// Tiered storage has ended for the topic. Either the topic has no remote segments, or its config permits their
+    /// deletion (KIP-950).
     case tieringEnded
-    /// The remote segments below this offset were verified.
+    /// The records below this offset are in verified remote segments, so their local copies may be deleted.
     case uploaded(below: Offset)
     case compaction
     /// A verified segment replaces a damaged segment.
     case repair
-    /// A synced copy of the log that ends at this offset replaces the log.
+    /// A move between log directories replaces the log with a synced copy that ends at the offset `end`.
     case moved(end: Offset)
-    /// A synced replacement that has the leader's batches and ends at this offset replaces the log.
+    /// A rebuild replaces the log with a synced new log that has the leader's batches and ends at the offset `end`.
     case rebuilt(PartitionLeadership, end: Offset)
     /// The committed metadata has deleted the topic, or has reassigned the replica.
     case unassigned
-    /// The metadata does not assign the log to this broker, but no record shows that anybody has removed the replica.
+    /// The metadata does not assign the log to this broker, but no metadata record shows that the replica was removed.
     case stray
 
-    /// The leadership whose response is the evidence, or nil if the reason has other evidence.
+    /// The leader and the leader epoch whose response justifies the removal, or nil if the reason does not come from a
+    /// leader's response.
     public var leadership: PartitionLeadership? {
         switch self {
         case .diverged(let leadership, _), .outsideLeaderLog(let leadership, _),
@@ -58,15 +68,17 @@ public enum RemovalReason: Equatable, Sendable {
     }
 }
 
-/// The rules for every removal and every rewrite of a running replica's records (decision 0507).
+/// The rules that decide whether a running replica may remove or rewrite records, and whether it must keep a copy of
+/// these records (decision 0507).
 public struct RemovalPolicy: Sendable {
     public enum Decision: Equatable, Sendable {
         case delete
-        /// The records must move to the set-aside store.
+        /// The records leave the log, but must be moved to the set-aside store, from which an operator can export them.
         case setAside
         /// The records must stay, because a quorum recovery is not confirmed (docs/design/quorum.md).
         case postpone
-        /// The records must stay, because the evidence does not cover them.
+        /// The records must stay, because the reason for the removal comes from an outdated leader or does not cover
+        /// these offsets.
         case refuse
 
         public var isPermitted: Bool { self == .delete || self == .setAside }
@@ -77,7 +89,10 @@ public struct RemovalPolicy: Sendable {
     private let isDeletionHeld: Bool
     private let isSetAsideEnabled: Bool
 
-    /// - Parameter followed: The leadership that the replica follows, or nil if the replica is not a follower.
+    /// Creates the rules for the current state of a replica.
+    ///
+    /// - Parameter followed: The leader and the leader epoch that the replica follows, or nil if the replica is not a
+    ///   follower.
     public init(
         following followed: PartitionLeadership?, highWatermark: Offset, isDeletionHeld: Bool,
         isSetAsideEnabled: Bool
@@ -88,7 +103,7 @@ public struct RemovalPolicy: Sendable {
         self.isSetAsideEnabled = isSetAsideEnabled
     }
 
-    /// Decides what happens to the records at `offsets`.
+    /// Decides whether the records at `offsets` are deleted, set aside or kept, given the reason for their removal.
     public func decide(on offsets: Range<Offset>, _ reason: RemovalReason) -> Decision {
         guard reason.leadership == nil || reason.leadership == followed,
             offsets.upperBound <= endOfEvidence(for: reason) ?? offsets.upperBound
@@ -96,11 +111,13 @@ public struct RemovalPolicy: Sendable {
         switch reason {
         case .diverged(_, let mayBeCommitted), .outsideLeaderLog(_, let mayBeCommitted),
             .behindRemoteLog(_, let mayBeCommitted):
-            // A recovered quorum may have an outdated ISR, so even records that look uncommitted are kept.
+            // After an unconfirmed quorum recovery, the ISR may be outdated. Even records that seem uncommitted are
+            // then set aside instead of deleted.
             return isDeletionHeld || isSetAsideEnabled && mayBeCommitted ? .setAside : .delete
         case .mirrorCut, .rebuilt:
-            // A follower cannot rule out that its leader lacks records. The leader may run Apache Kafka, an operator
-            // may have accepted a loss there, or a metadata snapshot may hide an unclean election.
+            // Set the records aside, because a follower cannot rule out that its leader lacks records. The leader may
+            // run Apache Kafka, an operator may have accepted a loss on the leader, or a metadata snapshot may hide an
+            // unclean election.
             return isDeletionHeld || isSetAsideEnabled ? .setAside : .delete
         case .retention, .uploaded, .compaction: return isDeletionHeld ? .postpone : .delete
         case .leaderLogStart, .deleteRecords, .tieringEnded, .repair, .moved: return .delete

@@ -1,5 +1,6 @@
-/// The state machine of a running replica's log (decision 0507). It decides which of the operations that take longer
-/// than one turn of the event loop may start, and whether the log accepts appends in the meantime.
+/// The state machine of a running replica's log (decision 0507). The state machine decides when a truncation, a move
+/// between log directories or a rebuild may start. It also decides whether the log accepts appends during these
+/// operations.
 ///
 /// A replica replaces its records in one way: it builds a replacement beside its log, and swaps the logs when the
 /// replacement is complete. A move between log directories and a `LogRebuild` differ only in their `Source`.
@@ -7,23 +8,27 @@
 /// Invariant: the log is never truncated and swapped at the same time. A truncation takes priority until the swap has
 /// begun.
 public struct ReplicaLifecycle: Equatable, Sendable {
-    /// The origin of a replacement's records.
+    /// The origin of the records of a new log that will replace the replica's current log.
     public enum Source: Hashable, Sendable {
-        /// The replacement is a copy of the replica's own log.
+        /// The new log is a copy of the replica's current log, as in a move between log directories.
         case ownLog
-        /// The replacement begins with the leader's batches, and continues with the batches of the replica's own log.
+        /// The new log begins with the leader's batches, and continues with the batches of the replica's current log.
         case leader
     }
 
+    /// The states of a replica's log, and their transitions:
+    ///
     ///     serving ◀─▶ building ◀─▶ swapping ─▶ serving
     ///     serving, building ◀─▶ truncating
     public enum State: Equatable, Sendable {
         case serving
-        /// A replacement is being written. The log serves reads, accepts appends and counts in every election.
+        /// A new log is being written beside the current log. The current log still serves reads, accepts appends and
+        /// counts in every election.
         case building(Source)
-        /// Appends wait for the last sync of the replacement.
+        /// The new log is about to replace the current log. Appends wait for the final sync of the new log.
         case swapping(Source)
-        /// The follower does not fetch while the records that it must remove are set aside. The log is still unchanged.
+        /// A truncation is in progress. The log is still unchanged, and the follower does not fetch while the broker
+        /// copies the affected records to the set-aside store.
         case truncating(whileBuilding: Source?)
     }
 
@@ -31,7 +36,7 @@ public struct ReplicaLifecycle: Equatable, Sendable {
 
     public init() {}
 
-    /// The source of the replacement, or nil if the log has no replacement.
+    /// The origin of the records of the new log that is being built, or nil if no new log is being built.
     public var source: Source? {
         switch state {
         case .serving: nil
@@ -43,13 +48,15 @@ public struct ReplicaLifecycle: Equatable, Sendable {
     public var isSwapping: Bool { if case .swapping = state { true } else { false } }
     public var isTruncating: Bool { if case .truncating = state { true } else { false } }
 
-    /// True while no truncation may start, and a follower must not fetch.
+    /// True while the log is being swapped or truncated. During that time, no truncation may start, and a follower must
+    /// not fetch.
     public var isPaused: Bool { isSwapping || isTruncating }
 
     // MARK: Replacements
 
-    /// Returns true if a rebuild may start now. A rebuild waits for a move to end, unless the move cannot end because
-    /// the log is damaged. The caller must then discard the move's copy, and build in the move's directory.
+    /// Returns true if a rebuild of the log from the leader may start now. A rebuild normally waits until a move
+    /// between log directories has ended. If the log is damaged, the move cannot end. The caller must then discard the
+    /// move's copy, and rebuild the log in the move's target directory.
     public func mayStartRebuild(isLogDamaged: Bool) -> Bool {
         state == .serving || state == .building(.ownLog) && isLogDamaged
     }
@@ -59,19 +66,21 @@ public struct ReplicaLifecycle: Equatable, Sendable {
         state = isTruncating ? .truncating(whileBuilding: source) : .building(source)
     }
 
-    /// Blocks appends for the swap. Returns false, and changes nothing, if the swap must wait for a truncation.
+    /// Blocks appends, so that the new log can replace the current log. Returns false, and changes nothing, if the swap
+    /// cannot begin now, for example because a truncation is in progress.
     public mutating func beginSwap() -> Bool {
         guard case .building(let source) = state else { return false }
         state = .swapping(source)
         return true
     }
 
-    /// Unblocks appends after a swap has failed. The replacement is kept. Does nothing if no swap has begun.
+    /// Unblocks appends after the swap of the new log and the current log has failed. The new log is kept. Does nothing
+    /// if no swap has begun.
     public mutating func swapInterrupted() {
         if case .swapping(let source) = state { state = .building(source) }
     }
 
-    /// Records that the replacement has become the log, or was discarded.
+    /// Records that the new log has replaced the current log, or that the new log was discarded.
     public mutating func replacementEnded() {
         state = isTruncating ? .truncating(whileBuilding: nil) : .serving
     }

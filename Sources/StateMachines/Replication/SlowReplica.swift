@@ -1,10 +1,11 @@
 public import Model
 
-/// A log directory of a broker process. All replicas in the directory share its disk and the broker's network link.
+/// One log directory of one broker process. Slow replicas are detected for a whole directory, because all its replicas
+/// share the same disk and the same network link.
 public struct ReplicaLocation: Hashable, Comparable, Sendable {
     public let broker: BrokerID
     public let brokerEpoch: BrokerEpoch
-    /// The directory as the partition's metadata names it.
+    /// The ID of the log directory, as the partition's metadata lists it.
     public let directory: DirectoryID
 
     public init(broker: BrokerID, brokerEpoch: BrokerEpoch, directory: DirectoryID) {
@@ -20,23 +21,26 @@ public struct ReplicaLocation: Hashable, Comparable, Sendable {
     }
 }
 
-/// A location whose replicas acknowledge records much later than the other replicas of their partitions.
+/// A log directory of a broker whose replicas acknowledge records much later than the other replicas of their
+/// partitions.
 public struct SlowReplica: Hashable, Sendable, CustomStringConvertible {
     public enum Cause: Hashable, Sendable {
         /// The syncs of the log directory at `path` are slow. A lack of CPU time also prolongs the measured syncs.
         case disk(path: String)
-        /// The follower has not reported slow syncs, so the time is spent between the two brokers.
+        /// The network link between the leader and the follower is presumed to be slow, because the follower has not
+        /// reported slow syncs.
         case link
     }
 
     public let location: ReplicaLocation
     public let cause: Cause
-    /// The latest measurement of the slow replicas.
+    /// The latest measured acknowledgement latency of the slow replicas.
     public let latency: Duration
-    /// The latency of the other replicas at the time of that measurement.
+    /// The acknowledgement latency of the other replicas, at the time when `latency` was measured.
     public let reference: Duration
-    /// True if the location became slow just after another slow leader had transferred its leaderships and recovered.
-    /// The load of these leaderships is then the likely cause, so a further transfer would not help.
+    /// True if this log directory became slow just after another slow leader had transferred its leaderships and
+    /// recovered. The load of these partitions is then the likely cause, so a further leadership transfer would not
+    /// help.
     public let followsLeadership: Bool
 
     public var description: String {

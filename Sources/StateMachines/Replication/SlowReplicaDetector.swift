@@ -6,7 +6,8 @@ public import Model
 /// In each interval, every partition with writes casts a vote on each of its replicas. The replica is an *outlier* if
 /// its latency is at least `threshold`, and at least `outlierFactor` times the median of the partition's replicas. If
 /// all replicas are slow, the median is high, and no replica is an outlier. The votes are counted per
-/// `ReplicaLocation`, so a partition with few writes benefits from the measurements of the other partitions.
+/// *location*, which is one log directory of one broker. A partition with few writes therefore benefits from the
+/// measurements of the other partitions.
 ///
 ///     healthy ── an outlier ─▶ suspected ── an outlier for `detectionTime` ─▶ slow
 ///        ▲◀── enough normal intervals ─┘                                       │
@@ -25,26 +26,32 @@ public import Model
 /// location becomes slow while a former slow leader has just recovered.
 public struct SlowReplicaDetector: Sendable {
     static let outlierFactor = 4
-    /// How long a location must be an outlier before it is slow. A shorter delay, such as one long sync, is ignored.
+    /// How long a log directory's latency must stay abnormally high before the directory counts as slow. A shorter
+    /// delay, such as one long sync, is ignored.
     static let detectionTime = Duration.seconds(10)
     static let holdTimeMin = Duration.seconds(20)
     static let holdTimeMax = Duration.seconds(320)
-    /// How long a location must stay healthy before its hold time returns to `holdTimeMin`.
+    /// How long a log directory must stay healthy before its hold time returns to `holdTimeMin`. The hold time is the
+    /// time without high latencies after which a slow directory counts as healthy again.
     static let relapseWindow = Duration.seconds(600)
-    /// A location's score rises by this value after an interval as an outlier, and falls by one after a normal
-    /// interval. The score therefore rises if the location is an outlier in more than a quarter of the intervals.
+    /// The amount by which a log directory's score rises after an interval with abnormally high latency. The score
+    /// falls by one after a normal interval. The score therefore grows if more than a quarter of the intervals are
+    /// abnormal.
     private static let outlierScore = 3
-    /// An outlier with a lower score neither becomes slow nor extends its hold time.
+    /// The minimum score at which a high latency counts as persistent. With a lower score, a log directory does not
+    /// become slow, and a slow directory does not stay slow for longer.
     private static let persistentScore = 3 * outlierScore
     private static let scoreMax = 4 * outlierScore
 
-    /// The measurement of one replica of a partition.
+    /// The measured acknowledgement latency of one replica of a partition, with the replica's log directory.
     public struct Sample: Sendable {
         let location: ReplicaLocation
         let reading: ReplicaLatency
         let isInOtherRack: Bool
 
-        /// - Parameter isInOtherRack: True if the replica's broker has another `broker.rack` than the leader.
+        /// Creates the latency sample of one replica.
+        ///
+        /// - Parameter isInOtherRack: True if the replica's broker has a different `broker.rack` than the leader.
         public init(_ reading: ReplicaLatency, at location: ReplicaLocation, isInOtherRack: Bool) {
             self.location = location
             self.reading = reading
@@ -53,10 +60,10 @@ public struct SlowReplicaDetector: Sendable {
     }
 
     /// The lowest latency that a follower has sustained for two consecutive measurements. A single measurement can be
-    /// too low, because a pipelined Fetch request restarts the follower's round.
+    /// too low, because a pipelined Fetch request restarts the follower's timer.
     private struct Baseline {
         var latest: Duration
-        /// Nil until the follower has been measured twice.
+        /// The lowest latency that the follower has sustained, or nil until the follower has been measured twice.
         var lowest: Duration?
     }
 
@@ -70,30 +77,34 @@ public struct SlowReplicaDetector: Sendable {
         var state = State.healthy
         var score = 0
         var holdTime = SlowReplicaDetector.holdTimeMin
-        /// The time at which the location last stopped being slow.
+        /// The time at which the log directory last stopped counting as slow.
         var recoveredAt: Instant?
-        /// The time at which the location's own broker last reported that it is a slow leader.
+        /// The time at which the broker that has this log directory last reported that it is slow as a leader.
         var confirmedAt: Instant?
         var followsLeadership = false
         var cause = SlowReplica.Cause.link
         var latency = Duration.zero
         var reference = Duration.zero
-        /// The outlier votes minus the normal votes of this interval, or nil without a vote. Partitions that
-        /// acknowledge without a sync do not test the disk, so their votes count only if there are no other votes.
+        /// In the current interval, the number of partitions in which this log directory was abnormally slow, minus the
+        /// number in which it was normal. The value is nil if no partition was measured.
+        ///
+        /// `unsyncedVotes` counts the partitions that acknowledge without a sync. These partitions do not test the
+        /// disk, so they count only if `syncedVotes` is nil.
         var syncedVotes: Int?
         var unsyncedVotes: Int?
     }
 
-    /// The lowest latency of an outlier (`replica.slow.threshold.ms`).
+    /// The minimum latency at which a replica can count as abnormally slow (`replica.slow.threshold.ms`).
     public let threshold: Duration
-    /// The locations that are suspected or slow, or that were slow within `relapseWindow`.
+    /// The state of each log directory that is suspected of being slow, is slow, or was slow within `relapseWindow`.
     private var histories: [ReplicaLocation: History] = [:]
     private var baselines: [BrokerID: Baseline] = [:]
-    /// The locations that have reported a slow sync in the current interval, and in the previous interval.
+    /// The log directories for which a slow sync was reported in the current interval, and in the previous interval.
     private var slowSyncs: (current: Set<ReplicaLocation>, previous: Set<ReplicaLocation>) = (
         [], []
     )
-    /// The reference latencies that were reported in the current interval, and in the previous interval.
+    /// For each leader that another broker has found to be slow, the latency of healthy replicas as that other broker
+    /// has measured it. The values cover the current interval and the previous interval.
     private var references: (current: [BrokerID: Duration], previous: [BrokerID: Duration]) = (
         [:], [:]
     )
@@ -102,7 +113,8 @@ public struct SlowReplicaDetector: Sendable {
 
     // MARK: Events
 
-    /// Updates the baseline of `follower` with its mean latency in the current interval.
+    /// Records the mean latency of `follower` in the current interval, and updates the lowest latency that the follower
+    /// has sustained.
     public mutating func recordMeanLatency(_ latency: Duration, of follower: BrokerID) {
         let lowest = baselines[follower].map {
             min($0.lowest ?? .seconds(Int32.max), max($0.latest, latency))
@@ -110,11 +122,13 @@ public struct SlowReplicaDetector: Sendable {
         baselines[follower] = Baseline(latest: latency, lowest: lowest)
     }
 
-    /// Counts the votes of one partition in the current interval.
+    /// Compares the latencies of one partition's replicas in the current interval. For the log directory of each
+    /// replica, this method records whether the replica was abnormally slow.
     ///
     /// - Parameter isSynced: True if the partition's replicas sync records before they acknowledge them.
     public mutating func record(_ samples: [Sample], isSynced: Bool) {
-        // A replica that is outside the ISR and not slow is catching up, so its large fetches are not comparable.
+        // Ignore a replica that is outside the ISR and not known to be slow. That replica is catching up, so the
+        // latency of its large fetches is not comparable.
         let samples = samples.filter { $0.reading.isInSync || isSlow($0.location) }
         guard samples.count > 1 else { return }
         let median = samples.map(\.reading.latency).sorted()[(samples.count - 1) / 2]
@@ -139,7 +153,8 @@ public struct SlowReplicaDetector: Sendable {
         }
     }
 
-    /// Returns true if the replica is in another rack, its disk is healthy, and its link has never been much faster.
+    /// Returns true if a replica's high latency is explained by its distance from the leader. That is the case if the
+    /// replica is in another rack, has reported no slow syncs, and has never been much faster.
     private func isExplainedByDistance(_ sample: Sample) -> Bool {
         let location = sample.location
         guard sample.isInOtherRack, !slowSyncs.current.contains(location),
@@ -160,8 +175,9 @@ public struct SlowReplicaDetector: Sendable {
         references.current[leader] = latency
     }
 
-    /// Treats a follower as slow because its broker has found, in the partitions that it leads, that its own disk is
-    /// slow. The follower would otherwise rejoin the ISR right after it has transferred its leadership.
+    /// Marks a follower's log directory as slow, because the follower's broker has found its own disk to be slow in the
+    /// partitions that it leads. Otherwise that broker would rejoin the ISR right after it has transferred its
+    /// leadership.
     public mutating func slowDiskConfirmed(
         at location: ReplicaLocation, path: String, latency: Duration, reference: Duration,
         now: Instant
@@ -177,9 +193,9 @@ public struct SlowReplicaDetector: Sendable {
         histories[location] = history
     }
 
-    /// Ends the current interval, and evaluates its votes.
+    /// Ends the current measurement interval, and decides which log directories are slow.
     ///
-    /// - Parameter isRegistered: Returns false for a location whose broker has restarted or was removed.
+    /// - Parameter isRegistered: Returns false for a log directory whose broker has restarted or was removed.
     public mutating func endInterval(now: Instant, isRegistered: (ReplicaLocation) -> Bool) {
         slowSyncs = (current: [], previous: slowSyncs.current)
         references = (current: [:], previous: references.current)
@@ -231,7 +247,8 @@ public struct SlowReplicaDetector: Sendable {
 
     // MARK: Queries
 
-    /// True if the detector tracks no location. Votes on latencies below `threshold` then have no effect.
+    /// True if no log directory is suspected, slow or recently slow. Latencies below `threshold` then have no effect on
+    /// the detector.
     public var isIdle: Bool { histories.isEmpty }
 
     public func isSlow(_ location: ReplicaLocation) -> Bool {
@@ -239,7 +256,7 @@ public struct SlowReplicaDetector: Sendable {
         return true
     }
 
-    /// The slow locations, sorted by broker.
+    /// The log directories that currently count as slow, sorted by broker.
     public var slowReplicas: [SlowReplica] {
         histories.filter { isSlow($0.key) }.sorted { $0.key < $1.key }.map {
             SlowReplica(

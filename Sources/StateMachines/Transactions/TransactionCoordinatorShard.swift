@@ -192,9 +192,9 @@ public struct TransactionCoordinatorShard: Sendable {
         }
     }
 
-    /// Aborts the ongoing transactions that had written to `topic` when it was deleted, and fences their producers. The
-    /// restored topic aborts the records of these transactions, so the transactions must not commit
-    /// (docs/design/replication.md).
+    /// Aborts the ongoing transactions that had written to `topic` when it was deleted, and fences their producers.
+    /// When the topic is undeleted, its partitions abort the records of these transactions, so the transactions must
+    /// not commit (docs/design/replication.md).
     public func abortTransactions(
         writingTo topic: Identifier, deletedAt: Timestamp, time: Timestamp
     ) -> [TransactionEffect] {

@@ -76,7 +76,8 @@ public struct SinkRecord: Hashable, Sendable {
     public let origin: SinkPartition
     /// The record's offset in `origin`.
     public let offset: Int64
-    /// A checksum of the timestamp, the key and the value of the Kafka record. It is the same in all processes.
+    /// A checksum of the timestamp, the key and the value of the Kafka record. Every process computes the same checksum
+    /// for the same record.
     package var fingerprint: UInt64 = 0
 
     /// Creates a sink record from a record and the position at which the worker consumed the record.

@@ -1,13 +1,15 @@
 internal import ConnectAPI
 internal import ConnectDatabase
 
-/// A check of the conversion of a table's dates, times and exact numbers, with which a verification reads the table.
+/// A check that dates, times and exact numbers keep their values when a row is converted to a change event. The check
+/// runs while a table is compared with its topic.
 ///
-/// A verification converts rows as the task does, so a fault in that conversion would change both sides of the
-/// comparison alike. The database therefore computes a *reference* for each of these values: the value as a plain
-/// number. The check interprets the converted value by its schema, as a consumer does, and compares the two numbers.
+/// That comparison converts rows with the same code as the capture task, so the comparison alone cannot detect a
+/// conversion bug. The database therefore also returns each such value as a plain number, which is called the
+/// *reference*. The check interprets the converted value by its schema, as a consumer does, and compares the result
+/// with the reference.
 package struct ConversionCheck {
-    /// The meaning of a reference.
+    /// The unit of the plain number that the database computes for a column value.
     package enum Quantity: Sendable {
         /// An integer or a decimal number.
         case number
@@ -19,14 +21,18 @@ package struct ConversionCheck {
         case duration
     }
 
-    /// The SQL expression that computes a column's reference. Its result is NULL for a value that has no reference.
+    /// An SQL expression that makes the database return a column's value as a plain number, and the unit of that
+    /// number. The expression yields NULL for a value that cannot be expressed as a number.
     package typealias Reference = (quantity: Quantity, sql: String)
 
     private let table: EventTable
     /// The checked columns. `position` is an index into the row's values followed by the row's key.
     private var columns: [(field: EventField, position: Int, reference: Reference)] = []
 
-    /// - Parameter reference: Returns the reference of a field, or nil if the field's type has no reference.
+    /// Creates the check for the columns of `table`.
+    ///
+    /// - Parameter reference: Returns the SQL expression that computes a field's value as a plain number, or nil if the
+    ///   field's type is not checked.
     package init(_ table: EventTable, reference: (EventField) -> Reference?) {
         self.table = table
         for (position, field) in (table.valueFields + table.keyFields).enumerated()
@@ -39,7 +45,8 @@ package struct ConversionCheck {
     /// The SQL expressions that the query must select in addition to the table's columns.
     package var expressions: [String] { columns.map(\.reference.sql) }
 
-    /// Reports a lost value for each value of `row` that differs from its reference.
+    /// Compares each converted value of `row` with the number that the database has computed for the same column.
+    /// Reports each mismatch as a value that the conversion has lost.
     ///
     /// - Parameter references: The results of `expressions` for the row.
     package func compare(_ row: EventRow, with references: [String?]) {
@@ -56,8 +63,9 @@ package struct ConversionCheck {
         }
     }
 
-    /// Returns true if a value equals its reference. The settings may select a schema with less precision than the
-    /// column has, so the reference is first rounded to a double or to milliseconds if the schema requires that.
+    /// Returns true if a converted value equals `reference`, which is the number that the database has computed for the
+    /// value. If the value's schema is less precise than the column, `reference` is first rounded to a double or to
+    /// milliseconds.
     static func matches(_ value: Value, _ schema: Schema, _ quantity: Quantity, reference: String)
         -> Bool
     {
@@ -67,7 +75,7 @@ package struct ConversionCheck {
             return text == reference
                 || withoutTrailingZeros(text) == withoutTrailingZeros(reference)
         }
-        // Most references are small integers, which `Int64` parses much faster.
+        // Try `Int64` first. Most of the database's numbers are small, and `Int64` parses faster than `Int128`.
         guard
             let expected = Int64(reference).map({ Int128($0) })
                 ?? Int128(withoutTrailingZeros(reference))

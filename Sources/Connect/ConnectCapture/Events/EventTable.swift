@@ -71,7 +71,8 @@ package final class EventTable {
         try buildSchemas()
     }
 
-    /// A row with arbitrary values, which a verification passes through the transforms if the table is empty.
+    /// A row with arbitrary values. If the table is empty, the verification passes this row through the connector's
+    /// transforms instead of a real row.
     package var sampleRow: EventRow {
         EventRow(
             key: keyFields.map { Self.sampleValue(of: $0.schema) },

@@ -31,8 +31,8 @@ package final class EventWriter {
     package let settings: CaptureSettings
     package let describesTransactions: Bool
     package let partition: SourcePartition
-    /// The verification state of the captured tables. A decoder requests a check of a table if the table's rows may
-    /// have changed without change events.
+    /// The state that records which captured tables are known to match their topics. If a table's rows may have changed
+    /// without change events, the log decoder uses this property to request a comparison of the table with its topic.
     package let checks: TableChecks
     package var records: [SourceRecord] = []
     /// The processing time that the writer puts into new events, in milliseconds since 1970.
@@ -63,10 +63,11 @@ package final class EventWriter {
         self.connector = connector
     }
 
-    /// Gives the following events their context headers, which contain the connector's ID. The ID is derived from the
-    /// connector's name and from its database, unless the ledger has an ID (decision 0522).
+    /// Builds the `__debezium.context.*` headers that all later events carry. The headers contain the connector's
+    /// `WriterID`. If no ID is stored yet, this method derives the ID from the connector's name and database (decision
+    /// 0522).
     ///
-    /// - Parameter database: The texts that distinguish the server and the database from others with the same address.
+    /// - Parameter database: Values that distinguish this database from other databases at the same host and port.
     package func identifyConnector(named name: String, port: Int, database: [String]) {
         guard headers.isEmpty, settings[CaptureKeys.writesContextHeaders] else { return }
         let derived = WriterID(
@@ -85,8 +86,8 @@ package final class EventWriter {
         }
     }
 
-    /// Takes the connector's ID from its offset, so that the events of a verification have the same ID as the task's
-    /// events. This call must precede `identifyConnector`.
+    /// Restores the connector's `WriterID` from the stored source offset. The events that a verification creates then
+    /// have the same ID as the task's events. Call this method before `identifyConnector`.
     package func restoreWriterID(from offset: SourceOffset?) throws(ConnectError) {
         let key = TableCheckLedger.offsetKey
         guard let json = try offset?.json(of: key, named: key) else { return }

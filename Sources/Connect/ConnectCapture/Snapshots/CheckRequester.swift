@@ -3,13 +3,15 @@ package import ConnectDatabase
 package import ConnectVerification
 internal import TextFormats
 
-/// The task's side of the background verification (docs/design/capture.md). A *check* is a comparison of a table with
-/// its topic. This class requests checks, stores the `TableCheckLedger` in the task's offsets, and handles the requests
+/// The component with which a capture task requests *checks*, which are background comparisons of a table with its
+/// topic (docs/design/capture.md).
+///
+/// This class also stores the results (the `TableCheckLedger`) in the task's source offsets, and handles the requests
 /// of the verification threads. Only the task's thread may use this class.
 package final class CheckRequester {
     package static let offsetKey = TableCheckLedger.offsetKey
-    /// The name prefixes of the settings that do not affect the records of a verified table. After a change of any
-    /// other setting, the task checks the tables again.
+    /// The name prefixes of the connector settings that do not affect the contents of change events. If any other
+    /// setting changes, the task compares all tables with their topics again.
     private static let unrelatedSettings = [
         "database.", "errors.", "heartbeat.", "incremental.", "max.", "poll.", "producer.",
         "schema.exclude.", "schema.history.", "schema.include.", "signal.", "snapshot.", "status.",
@@ -17,7 +19,8 @@ package final class CheckRequester {
     ]
 
     package let warnings: TaskWarnings
-    /// The ledger as of the last call of `finishBatch`, serialized for the task's offset.
+    /// The verification state of all tables (`TableCheckLedger`), serialized for the task's source offset.
+    /// `finishBatch` updates this value.
     package private(set) var stored: String?
 
     private let checks: TableChecks
@@ -25,7 +28,8 @@ package final class CheckRequester {
     private let settingsDigest: String
     private var storedVersion: Int?
 
-    /// Restores the ledger from the task's offset. From now on, each warning about lost changes requests a check.
+    /// Restores the verification state of the tables from the task's source offset. From then on, each warning about
+    /// lost changes also requests a comparison of the affected tables with their topics.
     package init(_ writer: EventWriter, warnings: TaskWarnings, offset: SourceOffset?)
         throws(ConnectError)
     {
@@ -81,7 +85,8 @@ package final class CheckRequester {
         }
     }
 
-    /// Notifies the waiting verifications if all streamed transactions are visible to queries.
+    /// Unblocks the verification threads that are waiting until database queries can see every transaction that the
+    /// task has streamed. The threads continue only if `isStreamVisible` returns true.
     package func confirmVisibility(if isStreamVisible: () throws -> Bool) rethrows {
         let (requested, confirmed) = checks.withState { $0.visibility }
         guard requested > confirmed, try isStreamVisible() else { return }
@@ -90,8 +95,9 @@ package final class CheckRequester {
 
     func snapshotCompleted() { checks.withState { $0.ledger.requestChecksAfterSnapshot() } }
 
-    /// Clears the warnings if a user has requested that, and updates `stored` at the end of a batch. Returns true if a
-    /// verification is waiting for the task's next offset.
+    /// Serializes the tables' verification state into `stored` at the end of a batch. Also clears the warnings about
+    /// lost changes if a user has requested that. Returns true if a verification is waiting for the task's next source
+    /// offset.
     package func finishBatch(snapshots: [SnapshotRequest]) -> Bool {
         if checks.withState({ exchange(&$0.isClearingRequested, with: false) }) {
             LossWarnings.clear(warnings, checks: checks)

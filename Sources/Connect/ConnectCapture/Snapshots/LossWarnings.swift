@@ -10,9 +10,9 @@ package struct LossWarnings: Equatable {
     private static let clearSignal = "clear-warnings"
     private static let offsetKey = "warnings"
 
-    /// The kinds of warnings that report a change with a missing or wrong event. Each such warning requests a check of
-    /// the affected tables. The warning remains even if the check finds no difference, because a consumer may need the
-    /// intermediate changes.
+    /// The kinds of warnings that report a missing or wrong change event. Each such warning triggers a comparison of
+    /// the affected tables with their topics. The warning remains even if the comparison finds no difference, because a
+    /// consumer may need the intermediate changes.
     package static let lostChangeKinds = [
         "changesLost", "changesMayBeMissing", "changesSkipped", "commitsUnconfirmed",
         "definitionRecovered", "eventSkipped", "incompleteKey", "keyNotInReplicaIdentity",

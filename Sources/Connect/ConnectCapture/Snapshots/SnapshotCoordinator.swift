@@ -1,7 +1,7 @@
 package import ConnectAPI
 internal import ConnectDatabase
 
-/// The outcome of one step of a connector's session.
+/// The outcome of one attempt of a capture task to read from the database.
 package enum CaptureStep {
     /// The session has processed a message of the database's log or a snapshot row. `bytes` is its size.
     case handled(bytes: Int)
@@ -18,9 +18,9 @@ package protocol SnapshotPosition {
 /// The rows that a snapshot reads from one consistent view of the database. A part consists of either all remaining
 /// rows or one chunk of an incremental snapshot.
 package protocol SnapshotPart: AnyObject {
-    /// The request as it was when the part began.
+    /// The snapshot request, with the cursor that the request had when this group of rows began to be read.
     var request: SnapshotRequest { get }
-    /// The request with its cursor after the last written event, or nil if no rows of the snapshot remain.
+    /// The snapshot request with its cursor moved past the last written row, or nil if the snapshot has no more rows.
     var progress: SnapshotRequest? { get }
 
     /// Writes the events of one or more rows, and waits at most `limit` for the server. Returns nil if no rows of this
@@ -28,24 +28,26 @@ package protocol SnapshotPart: AnyObject {
     func writeNextRows(waiting limit: Duration) throws -> CaptureStep?
 }
 
-/// The result of an attempt to begin the next part of a snapshot.
+/// The result of an attempt to begin reading the next group of rows (`SnapshotPart`) of a snapshot.
 package enum SnapshotAttempt {
     case began(any SnapshotPart)
-    /// The part must begin later, because its view of the database would lack a transaction that the task has already
-    /// streamed, or because a lock was not available.
+    /// The rows must be read later. Either a lock was not available, or a query would not yet see a transaction that
+    /// the task has already streamed.
     case postponed
     /// DDL has changed a table, so the tables must be listed again.
     case tablesChanged
     case noRowsRemain
 }
 
-/// The progress of the stream relative to a snapshot part, which determines whether the part's rows can be written.
+/// The state that determines whether the task may write the rows that a snapshot query has read. The state depends on
+/// how far the change stream has advanced relative to that query.
 package enum SnapshotReadiness {
-    /// The view may contain transactions that the stream has not delivered yet.
+    /// The snapshot query may have seen transactions that the change stream has not delivered yet.
     case waiting
-    /// The stream has delivered all transactions that the view contains, so the part's rows can be written now.
+    /// The change stream has delivered all transactions that the snapshot query has seen, so the rows can be written
+    /// now.
     case due
-    /// A statement in the stream has changed the table, so the part must be read again.
+    /// A statement in the change stream has changed the table, so the snapshot rows must be read again.
     case obsolete
 }
 
@@ -53,13 +55,15 @@ package enum SnapshotReadiness {
 package protocol SnapshotSource: AnyObject {
     associatedtype Position: SnapshotPosition
 
-    /// True while the stream is within a transaction. The coordinator begins no snapshot part during that time.
+    /// True while the change stream is in the middle of a transaction. `SnapshotCoordinator` starts no snapshot query
+    /// during that time.
     var isInTransaction: Bool { get }
 
-    /// Determines the tables that the following parts read, and returns the estimated row count of each table.
+    /// Determines the tables that the snapshot will read, and returns the estimated row count of each table.
     func listTables(for request: SnapshotRequest) throws -> [Int64]
     func beginPart(of request: SnapshotRequest, at position: Position) throws -> SnapshotAttempt
-    /// Compares the view of the latest part with the stream, which has reached `position`.
+    /// Returns whether the task may write the rows of the latest snapshot query, given that the change stream has
+    /// reached `position`.
     func readiness(at position: inout Position) -> SnapshotReadiness
     /// Closes the connections of the current snapshot, which ends their transactions.
     func closeConnections()
@@ -68,10 +72,12 @@ package protocol SnapshotSource: AnyObject {
 /// The component that merges snapshots into the stream of changes, for all databases (docs/design/capture.md). It
 /// corresponds to Debezium's `ChangeEventSourceCoordinator`.
 ///
-/// The coordinator writes the rows of a part after the transactions that the part's view contains, and before all later
-/// transactions.
+/// The coordinator writes the rows of a snapshot query after the events of all transactions that the query has seen,
+/// and before the events of all later transactions.
 package final class SnapshotCoordinator<Source: SnapshotSource> {
-    /// A part goes from `waiting` to `writing`. Both states return to `idle` when the part ends or is abandoned.
+    /// The state of the current `SnapshotPart`, which is a group of rows from one consistent view of the database. The
+    /// transitions are `idle` → `waiting` → `writing`. The state returns to `idle` when the rows are written or
+    /// abandoned.
     private enum State {
         case idle
         case waiting(any SnapshotPart)
@@ -84,7 +90,8 @@ package final class SnapshotCoordinator<Source: SnapshotSource> {
     private let checks: CheckRequester
     private let context: any TaskContext
     private var state = State.idle
-    /// The request for which the source has listed the tables. All chunks of an incremental snapshot share the list.
+    /// The snapshot request whose tables have already been listed, and the estimated number of rows in these tables.
+    /// All chunks of an incremental snapshot reuse the same list of tables.
     private var listing: (request: SnapshotRequest, estimatedRows: Int64)?
     private var nextAttempt = Duration.zero
 
@@ -92,7 +99,8 @@ package final class SnapshotCoordinator<Source: SnapshotSource> {
         (self.source, self.checks, self.context) = (source, checks, context)
     }
 
-    /// Begins a snapshot in a view that the caller provides, such as the view at which a new stream starts.
+    /// Begins a snapshot in a database transaction that the caller chooses through `attempt`. For example, the caller
+    /// can use the database state at which a new change stream starts.
     package func begin(_ request: SnapshotRequest, with attempt: (Source) throws -> SnapshotAttempt)
         throws
     {
@@ -126,7 +134,8 @@ package final class SnapshotCoordinator<Source: SnapshotSource> {
         context.reportProgress(progress.progress(estimatedRows: listing?.estimatedRows ?? 0))
     }
 
-    /// Discards the state that a signal or a statement has made obsolete, and begins the next part if no part is open.
+    /// Discards the snapshot rows that a signal or a DDL statement has made obsolete. Then starts to read the next
+    /// group of rows, unless a group is already in progress.
     private func prepare(position: inout Source.Position) throws {
         if case .writing = state { return }
         guard let request = position.snapshots.first else { return reset() }

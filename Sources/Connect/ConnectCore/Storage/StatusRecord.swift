@@ -12,7 +12,8 @@ public struct TaskActivity: Hashable, Sendable {
     public var retryCause: String?
     /// The problems that do not stop the task, such as a filter that matches no table.
     public var warnings: [String] = []
-    /// The verification states of a capture task's tables.
+    /// For a change data capture task, the status of each captured table, which shows whether the table matches its
+    /// topic.
     package var tables: [JSONValue] = []
 
     public init() {}

@@ -38,7 +38,8 @@ final class BinlogDecoder {
     /// The chunk of an incremental snapshot that waits to be written. The decoder removes a row from the chunk when the
     /// stream delivers a change of that row.
     weak var pendingChunk: SnapshotChunk?
-    /// The foreign keys through which a rows event can change other tables, as of the last check of the catalog.
+    /// The foreign keys with a CASCADE or SET NULL action, as last read from the database's catalog. Through these
+    /// keys, a change of one table can change other tables without a binlog event.
     var cascades = CascadingKeys()
     /// The end of the last transaction that this decoder has seen.
     private(set) var lastCommit: BinlogCoordinates?
@@ -401,7 +402,8 @@ final class BinlogDecoder {
         for cells in signals { execute(signal: cells, position: &position) }
     }
 
-    /// Records missed events in the tables that a rows event may have changed through cascading foreign keys.
+    /// Records that change events may be missing for the child tables of the table that `event` changes. The binlog has
+    /// no events for the rows that a cascading foreign key updates or deletes.
     private func recordCascades(from event: BinlogEvent, operation: EventWriter.Operation)
         throws
     {

@@ -153,8 +153,9 @@ final class BinlogSession {
         let existing = try catalog.tables { _ in true }.map(\.name)
         let captured = try existing.filter(settings.captures)
         decoder.cascades = try check.cascadingKeys(captured: captured)
-        // The fingerprint omits the table's definition, because the binlog has every DDL statement. The fingerprint
-        // lists the cascading foreign keys, because a new key may have changed rows before this method found the key.
+        // A change of a table's fingerprint triggers a comparison of the table with its topic. The fingerprint omits
+        // the table's definition, because the binlog has every DDL statement. It lists the cascading foreign keys,
+        // because a new foreign key may have changed rows before this method found the key.
         checks.update(
             to: captured.map {
                 ($0, .init(definition: "", logging: decoder.cascades.fingerprint(of: $0)))
@@ -185,8 +186,8 @@ final class BinlogSession {
                     + "could not see a captured table before, the table's earlier rows have no "
                     + "events. Run martlet connect verify.")
         }
-        // Without a complete schema history, the task cannot identify the newly visible tables. The background checks
-        // find the missing rows of such tables instead.
+        // Without a complete schema history, the task cannot identify the newly visible tables. The background
+        // comparison of each table with its topic finds the missing rows instead.
         guard position.scope.hasCompleteHistory else { return }
         if !position.snapshots.contains(SnapshotRequest(.initial)) {
             position.snapshots.append(CaptureScope.snapshot(of: revealed))

@@ -3,9 +3,9 @@ internal import ConnectCapture
 internal import ConnectDatabase
 internal import SQLClient
 
-/// The source of snapshot parts for MySQL and MariaDB. A part is either a transaction with a known binlog position, or
-/// a chunk of rows. The decoder removes a row from a chunk when the stream delivers a change of that row
-/// (docs/design/capture.md).
+/// The reader of snapshots for MySQL and MariaDB (docs/design/capture.md). It reads rows either in a transaction with a
+/// known binlog position, or in the chunks of an incremental snapshot. If the binlog delivers a change of a row in a
+/// pending chunk, the binlog decoder removes that row from the chunk.
 final class BinlogSnapshots: SnapshotSource {
     private let tables: SnapshotTables
     private let decoder: BinlogDecoder
@@ -16,7 +16,8 @@ final class BinlogSnapshots: SnapshotSource {
 
     private var list: [MySQLCatalog.Table] = []
     private var chunkConnection: MariaDBConnection?
-    /// The position that the stream must reach before the rows of the latest part are written.
+    /// The binlog position that the change stream must reach before the task writes the rows of the latest snapshot
+    /// query.
     private var watermark = BinlogCoordinates(file: "")
 
     private var catalog: MySQLCatalog { tables.catalog }
@@ -59,7 +60,7 @@ final class BinlogSnapshots: SnapshotSource {
         return list.map(\.estimatedRows)
     }
 
-    /// Begins a part that reads all remaining tables within `transaction`.
+    /// Begins to read all remaining tables of the snapshot within `transaction`.
     func beginPart(of request: SnapshotRequest, in transaction: SnapshotTransaction) throws
         -> SnapshotAttempt
     {
@@ -140,8 +141,8 @@ final class BinlogSnapshots: SnapshotSource {
         return connection
     }
 
-    /// Reads a chunk that reflects all transactions that have been streamed. Returns nil if a streamed transaction is
-    /// not visible to queries yet.
+    /// Reads the next chunk of an incremental snapshot. Returns nil if queries cannot yet see a transaction that the
+    /// task has already streamed, because the chunk could then contain outdated rows.
     private func queryChunk(
         of table: CapturedTable, request: SnapshotRequest, on connection: MariaDBConnection,
         position: BinlogPosition

@@ -10,7 +10,8 @@ struct CascadingKeys {
         var cascadesUpdates: Bool
     }
 
-    /// The captured tables that a delete or an update of each table can change, directly or through other tables.
+    /// For each parent table, the captured tables that a delete in the parent can change, directly or through other
+    /// tables. `afterUpdate` is the same mapping for updates.
     private var afterDelete: [TableName: [TableName]] = [:]
     private var afterUpdate: [TableName: [TableName]] = [:]
     private var causes: [TableName: [String]] = [:]
@@ -79,7 +80,8 @@ struct CascadingKeys {
         (operation == .delete ? afterDelete[parent] : afterUpdate[parent]) ?? []
     }
 
-    /// Returns a text that lists the operations that can change a table without events.
+    /// Returns a text that lists the deletes and updates of parent tables that can cascade to `table`. A change of this
+    /// text shows that the cascading foreign keys have changed.
     func fingerprint(of table: TableName) -> String {
         (causes[table] ?? []).sorted().joined(separator: ",")
     }

@@ -34,8 +34,8 @@ struct StatementEffects: Equatable {
     var truncated: TableName?
     /// The tables whose rows the statement may have added or removed without rows events.
     var silentlyChanged: [TableName] = []
-    /// The tables that the statement may change directly. The value is nil unless the statement changes rows but is
-    /// logged as text instead of as rows events.
+    /// For a DML statement that the binlog contains as SQL text instead of as rows events, the tables that the
+    /// statement may change directly. The value is nil for all other statements.
     var statementTargets: [TableName]?
 
     /// The tables whose definition or rows the statement has changed, including the earlier names of renamed tables.

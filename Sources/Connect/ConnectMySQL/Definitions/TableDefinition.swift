@@ -68,9 +68,11 @@ struct ColumnDefinition: Equatable {
     var typeName: String { isUnsigned ? type + " UNSIGNED" : type }
     var hasCharacterSet: Bool { [.char, .varchar, .text, .enumeration, .set].contains(kind) }
 
-    /// The maximum length of a string column in characters or bytes, or 0 for any other type that has an exact order.
-    /// The value is nil if the length is unbounded, or if comparing the column with a literal may give a different
-    /// order than sorting by the column.
+    /// The maximum length of the column's values, which determines whether a snapshot can sort by the column. The
+    /// length of a string column is in characters or bytes. The value is 0 for any other type that has an exact order.
+    ///
+    /// The value is nil if the length is unbounded, or if a comparison with a literal may order the values differently
+    /// than ORDER BY does.
     fileprivate var sortedLength: Int? {
         switch kind {
         case .integer, .boolean, .decimal, .bit, .year, .date, .time, .datetime, .timestamp,

@@ -77,9 +77,11 @@ final class MySQLCatalog {
     var identity: String { variables["server_uuid"] ?? variables["server_id"] ?? "" }
     var lowercasesNames: Bool { variables["lower_case_table_names"] == "1" }
 
-    /// Gives a writer the connector's ID. See `EventWriter.identifyConnector`.
+    /// Passes the identity of the database server to `writer`, which derives the connector's ID for the event headers
+    /// from that identity. See `EventWriter.identifyConnector`.
     func identifyConnector(named name: String, to writer: EventWriter) {
-        // MariaDB has no UUID, and unrelated servers often have the same server ID.
+        // MariaDB has no server UUID, and unrelated servers often have the same server ID. The host name and the data
+        // directory therefore help to identify a MariaDB server.
         let location = isMariaDB ? ["hostname", "datadir"].compactMap { variables[$0] } : []
         writer.identifyConnector(
             named: name, port: Int(settings[MySQLKeys.port]), database: [identity] + location)

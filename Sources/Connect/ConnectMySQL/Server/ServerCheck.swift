@@ -6,7 +6,8 @@ internal import SQLClient
 /// The checks that detect server settings and table definitions with which rows can change without complete binlog
 /// events.
 struct ServerCheck {
-    /// A name that no database and no table is expected to have.
+    /// The name of a nonexistent database or table. The connector queries this name to find out which privileges the
+    /// database user has.
     private static let missingName = "martlet privilege probe"
 
     private typealias Requirement = (name: String, accepts: (String) -> Bool, value: String)
@@ -141,8 +142,8 @@ struct ServerCheck {
         }
     }
 
-    /// Returns true unless the user is known to see every table that the filters match. A hidden table matters because
-    /// the binlog also contains the rows of the tables that the user cannot see.
+    /// Returns true if the database user's privileges may hide a table that the connector's filters match. Such a table
+    /// matters because the binlog also contains the rows of tables that the user cannot see.
     func mayHideCapturedTables() throws -> Bool {
         // Without the global SELECT privilege, a query of a nonexistent database fails with a permission error.
         if try canReadAllTables(in: Self.missingName) { return false }
@@ -169,8 +170,9 @@ struct ServerCheck {
         !entries.isEmpty && !entries.contains { $0.contains(where: "*+?[(|".contains) }
     }
 
-    /// Queries a table that does not exist. The server reports the table as missing only to a user who may read the
-    /// whole database, and returns a permission error to other users.
+    /// Returns true if the database user may read all tables of `database`. This method queries a table that does not
+    /// exist. The server reports the table as missing only to a user who may read the whole database, and returns a
+    /// permission error to other users.
     private func canReadAllTables(in database: String) throws -> Bool {
         let probe = TableName(schema: database, table: Self.missingName)
         do throws(SQLError) {

@@ -62,7 +62,7 @@ final class SnapshotChunk: SnapshotPart {
         return next == nil ? nil : progress
     }
 
-    /// Writes the events of all unchanged rows.
+    /// Writes a snapshot event for each row of the chunk that the binlog has not changed since the chunk was read.
     func writeNextRows(waiting limit: Duration) throws -> CaptureStep? {
         guard !isWritten else { return nil }
         let source = EventSource(

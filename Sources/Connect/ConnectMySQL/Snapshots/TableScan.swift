@@ -27,7 +27,8 @@ final class TableScan {
     /// The indexes of the key columns whose text is ambiguous. The query selects their exact values as additional
     /// columns.
     private let exactIndexes: [Int]
-    /// The check of the converted values, which only a verification has. Its references are the query's last columns.
+    /// The check that compares converted values with numbers that the database computes. The query selects these
+    /// numbers as its last columns. The value is nil unless the scan is part of a verification.
     private let conversionCheck: ConversionCheck?
     private var current = RawRow()
     private var spare = RawRow()
@@ -35,8 +36,8 @@ final class TableScan {
     /// Starts the query at the request's cursor.
     ///
     /// - Parameter suffix: The end of the query, such as a LIMIT clause.
-    /// - Parameter isVerification: True if the scan checks the conversion of the values, and if the server may return
-    ///   the rows in any order. Such a scan cannot be resumed.
+    /// - Parameter isVerification: True if the rows are read for a comparison with the table's topic. Such a scan
+    ///   checks the conversion of the values, reads the rows in any order, and cannot be resumed.
     init(
         _ table: CapturedTable, request: SnapshotRequest, suffix: String = "",
         isVerification: Bool = false,

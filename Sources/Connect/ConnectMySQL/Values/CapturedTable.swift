@@ -69,8 +69,9 @@ final class CapturedTable {
         )
     }
 
-    /// Returns true if the servers are known to sort the strings of a collation in the order in which they compare the
-    /// strings. That does not hold for `big5_chinese_ci` or for MariaDB's NO PAD collations, for example.
+    /// Returns true if MySQL and MariaDB are known to use the same string order for ORDER BY and for comparison
+    /// operators in this collation. The two orders differ in `big5_chinese_ci` and in MariaDB's NO PAD collations, for
+    /// example.
     private static func sortsAsItCompares(collation: String) -> Bool {
         let suffixes = [
             "_bin", "_general_ci", "_swedish_ci", "_unicode_ci", "_unicode_520_ci", "_0900_ai_ci",

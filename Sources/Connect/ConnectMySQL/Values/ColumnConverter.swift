@@ -6,7 +6,8 @@ internal import ConnectDatabase
 ///
 /// Each conversion returns nil if the schema cannot represent the value.
 final class ColumnConverter {
-    /// The ways in which a conversion replaces a value with another value, as Debezium does.
+    /// The kinds of column values for which a change event contains a substitute, as in Debezium. The raw value is the
+    /// text for the warning.
     enum Alteration: String {
         case date = """
             a zero date, an invalid date or a year below 100, for which the events contain null or another day. \
@@ -19,7 +20,8 @@ final class ColumnConverter {
     }
 
     private(set) var schema = Schema.string
-    /// The way in which a conversion has replaced a value since the caller last cleared this property, or nil.
+    /// The kind of value that the converter has replaced with a substitute, or nil if the converter has replaced no
+    /// value since the caller last reset this property.
     var alteration: Alteration?
 
     private let kind: ColumnKind

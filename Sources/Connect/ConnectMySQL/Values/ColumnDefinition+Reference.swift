@@ -2,11 +2,13 @@ internal import ConnectCapture
 internal import SQLClient
 
 extension ColumnDefinition {
-    /// The expression with which the server computes the number that a value of this column must represent, or nil for
-    /// the types that `ConversionCheck` does not cover. The session's time zone must be UTC.
+    /// The SQL expression that returns this column's value as a plain number. `ConversionCheck` compares that number
+    /// with the value in the change event. The result is nil for the types that are not checked. The session's time
+    /// zone must be UTC.
     var reference: ConversionCheck.Reference? {
         let column = SQLProduct.mariaDB.quoted(name)
-        // The date functions return NULL for a date that does not exist. No converted value matches such a date.
+        // The date functions return NULL for a date that does not exist. Replace that NULL with the text 'invalid',
+        // which matches no converted value, so that the check reports the date.
         func orInvalid(_ sql: String) -> String {
             "IF(CHAR_LENGTH(\(column)) > 0, IFNULL(\(sql), 'invalid'), NULL)"
         }

@@ -86,9 +86,9 @@ final class CaptureSession {
         if isStandby, stream != nil { try updateTimeline(of: &position) }
     }
 
-    /// Moves the position to the new timeline if the standby has been promoted. The task calls this method before it
-    /// returns a batch. If an offset had the old timeline and the LSN of a transaction on the new timeline, the next
-    /// session would conclude that the failover has lost that transaction.
+    /// Moves `position` to PostgreSQL's new timeline if the standby server has been promoted. The task calls this
+    /// method before it returns a batch. Otherwise a source offset could combine the old timeline with an LSN of the
+    /// new timeline. After a reconnect, the task would then conclude that the failover had lost transactions.
     func checkForPromotion(position: inout CapturePosition) throws {
         if isStandby, try !catalog.isStandby() { try updateTimeline(of: &position) }
     }

@@ -44,7 +44,8 @@ final class PostgresCatalog {
         mapper = TypeMapper(settings, moneyScale: Int32(min(max(scale, 0), 18)))
     }
 
-    /// Gives a writer the connector's ID. See `EventWriter.identifyConnector`.
+    /// Passes PostgreSQL's system identifier and the database name to `writer`, which derives the connector's ID for
+    /// the event headers from these values. See `EventWriter.identifyConnector`.
     func identifyConnector(named name: String, to writer: EventWriter) throws {
         let query: SQLStatement =
             "SELECT system_identifier::text, current_database()::text FROM pg_control_system()"

@@ -3,11 +3,12 @@ internal import ConnectCapture
 internal import ConnectDatabase
 internal import SQLClient
 
-/// The source of snapshot parts for PostgreSQL. Each part is read in one transaction. The set of transactions that are
-/// visible to that transaction determines the part's place in the replication stream (docs/design/capture.md).
+/// The reader of snapshots for PostgreSQL (docs/design/capture.md). It reads each group of rows (`SnapshotPart`) in one
+/// transaction. The task writes these rows after the events of all transactions that were visible to the reading
+/// transaction, and before all other events.
 final class PostgresSnapshots: SnapshotSource {
-    /// The number of recently streamed transactions that are checked for visibility in a new snapshot. Older
-    /// transactions are certainly visible, because a streamed transaction is invisible only until its commit finishes.
+    /// The number of recently streamed transactions for which the task checks that a new snapshot sees them. Older
+    /// transactions need no check, because a streamed transaction is invisible only until its commit finishes.
     private static let recentTransactionsMax = 8_192
 
     /// The replication stream, or nil with `snapshot.mode=initial_only`.
@@ -21,7 +22,7 @@ final class PostgresSnapshots: SnapshotSource {
     private var tables: [PostgresCatalog.Table] = []
     private var recentTransactions: [UInt32] = []
     private weak var reader: SnapshotReader?
-    /// True once the stream has begun a transaction that `reader` does not see.
+    /// True once the replication stream has reached a transaction that the snapshot of `reader` does not see.
     private var isOvertaken = false
 
     init(
@@ -40,7 +41,8 @@ final class PostgresSnapshots: SnapshotSource {
         assumeStreamed(transaction: id)
     }
 
-    /// Records that the task has returned events of a transaction, possibly in an earlier session.
+    /// Adds a transaction to the streamed transactions that every new snapshot must see. The task may have returned the
+    /// transaction's events before it last reconnected.
     func assumeStreamed(transaction id: UInt32) {
         if recentTransactions.count == 2 * Self.recentTransactionsMax {
             recentTransactions.removeFirst(Self.recentTransactionsMax)
@@ -73,7 +75,10 @@ final class PostgresSnapshots: SnapshotSource {
         try beginPart(of: request, exported: nil)
     }
 
-    /// - Parameter exported: The snapshot of a new slot, and the position at which the slot's stream starts.
+    /// Starts to read the next group of snapshot rows in a new transaction.
+    ///
+    /// - Parameter exported: The snapshot that PostgreSQL exported for a new replication slot, and the LSN at which the
+    ///   slot's stream starts.
     func beginPart(of request: SnapshotRequest, exported: (name: String, lsn: LSN)?) throws
         -> SnapshotAttempt
     {

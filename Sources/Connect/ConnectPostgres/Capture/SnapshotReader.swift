@@ -16,7 +16,8 @@ final class SnapshotReader: SnapshotPart {
         var limit: Int?
         /// The names and types of the key's columns, for `SnapshotRequest.Cursor`.
         var keyColumns: [String] = []
-        /// The check of the converted values, which only a verification has.
+        /// The check that compares converted values with numbers that the database computes. The value is nil unless
+        /// the scan is part of a verification.
         var conversionCheck: ConversionCheck?
         var count = 0
         /// The cached `source` field of the events, which is the same for most rows.
@@ -151,7 +152,7 @@ final class SnapshotReader: SnapshotPart {
             source.marker = marker
             scan.block = (marker, writer.sourceField(source, table: scan.table.name))
         }
-        // The references of the conversion check follow the table's columns.
+        // The query returns the numbers for `ConversionCheck` after the table's columns.
         let columnCount = scan.table.relation.columns.count
         let references = held.tuple.cells.dropFirst(columnCount).map { $0.text(in: held.bytes) }
         if scan.conversionCheck != nil { held.tuple.cells.removeLast(references.count) }

@@ -3,19 +3,21 @@ internal import ConnectDatabase
 internal import ConnectVerification
 internal import SQLClient
 
-/// The query that detects DDL, which the replication stream does not report (docs/design/capture.md).
+/// The query that detects DDL, which PostgreSQL's replication stream does not report (docs/design/capture.md). The
+/// query computes a fingerprint with two parts for each table.
 ///
-/// The fingerprint of a table consists of the `xmin` of each catalog row that defines or publishes the table or one of
-/// its partitions. An `xmin` also reveals a change that was later reverted. The fingerprint uses the table's row in
-/// `pg_type` instead of its row in `pg_class`. A rename changes both rows, whereas `GRANT` and storage parameters,
-/// which cannot affect events, change only the row in `pg_class`.
+/// The part `definition` consists of the `xmin` of each catalog row that defines or publishes the table or one of its
+/// partitions. An `xmin` also reveals a change that was later reverted. The query uses the table's row in `pg_type`
+/// instead of its row in `pg_class`. A rename changes both rows, whereas `GRANT` and storage parameters, which cannot
+/// affect events, change only the row in `pg_class`.
 ///
-/// A separate text consists of the table's OID and of the catalog rows that publish the table. That text changes only
-/// if the stream may have omitted changes. `ChangeDecoder` detects the changes that were made under another name.
+/// The part `logging` consists of the table's OID and of the catalog rows that publish the table. This part changes
+/// only if the stream may have omitted changes. `ChangeDecoder` detects the changes that were made while the table had
+/// another name.
 ///
-/// Adding a table to a publication does not wait for the transactions that are writing to the table, and the stream
-/// omits the changes that these transactions have already made. The fingerprint therefore also shows whether such a
-/// transaction is still open, so that the table is checked again when the transaction has ended.
+/// Adding a table to a publication does not wait for the transactions that are writing to the table. The stream omits
+/// the changes that these transactions have already made. The fingerprint therefore also shows whether such a
+/// transaction is still open, so that the table is compared with its topic again when the transaction has ended.
 struct TableFingerprints {
     let catalog: PostgresCatalog
     let coverage: PublicationCoverage
@@ -52,8 +54,8 @@ struct TableFingerprints {
             }
     }
 
-    /// Returns, by OID, the versions of the catalog rows that define and that publish each table, and the table's
-    /// number of written rows.
+    /// Returns three texts for each table, by OID: the versions (`xmin`) of the catalog rows that define the table, the
+    /// versions of the catalog rows that publish the table, and the number of rows that were written to the table.
     private func readVersions() throws -> [UInt32: (
         definition: String, publication: String, writes: String
     )] {

@@ -8,12 +8,13 @@ struct LastSentTransaction: Equatable {
     var time: Int64?
 }
 
-/// A check that the WAL between the slot and the offset is the same WAL that the task has read
-/// (docs/design/capture.md).
+/// A check that PostgreSQL's WAL between the replication slot's position and the stored source offset is still the WAL
+/// that the task has read (docs/design/capture.md).
 ///
-/// A restored disk snapshot keeps its timeline and its slots, and writes new transactions at LSNs that the offset has
-/// already passed. To detect such a restore, the task starts the stream before the offset. The check passes only if the
-/// server sends the same last transaction again, and sends no other transaction before the offset.
+/// A server that was restored from a disk snapshot keeps its timeline and its slots. Such a server writes new
+/// transactions at LSNs that the source offset has already passed. To detect the restore, the task starts the stream
+/// before the offset. The check passes only if the server sends the same last transaction again, and sends no other
+/// transaction before the offset.
 struct WALReplayCheck {
     enum Verdict {
         /// The stream has not reached the stored offset yet, so it repeats transactions that the task has processed.

@@ -65,7 +65,8 @@ final class CapturedTable {
         warnOfIncompleteKey(key, definition: definition)
     }
 
-    /// Returns the check with which a verification compares the converted values with PostgreSQL's own results.
+    /// Returns the check that compares the converted values of this table with plain numbers that PostgreSQL computes
+    /// for the same values.
     func makeConversionCheck() -> ConversionCheck {
         ConversionCheck(events) {
             columns[$0.index]?.decoder.reference(ofColumn: SQLProduct.postgres.quoted($0.name))

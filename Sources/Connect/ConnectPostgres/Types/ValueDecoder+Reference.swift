@@ -1,8 +1,9 @@
 internal import ConnectCapture
 
 extension ValueDecoder {
-    /// Returns the expression with which PostgreSQL computes the number that a value of a column must represent. The
-    /// result is nil for the types that `ConversionCheck` does not cover. NaN and infinite values have no reference.
+    /// Returns the SQL expression that yields a column's value as a plain number. `ConversionCheck` compares that
+    /// number with the value in the change event. The result is nil for the types that are not checked. The expression
+    /// yields NULL for NaN and for infinite values.
     func reference(ofColumn column: String) -> ConversionCheck.Reference? {
         func days(_ date: String) -> String { "(\(date)::date - DATE '1970-01-01')" }
         func microseconds(_ time: String) -> String {
@@ -14,7 +15,8 @@ extension ValueDecoder {
         func ifFinite(_ sql: String) -> String { "CASE WHEN isfinite(\(column)) THEN \(sql) END" }
         let inUTC = "(\(column) AT TIME ZONE 'UTC')"
         switch self {
-        // A `numeric` is decoded as `float64` with decimal.handling.mode=double, which only parses the text.
+        // With decimal.handling.mode=double, a `numeric` column is decoded as `float64` instead. That decoder only
+        // parses PostgreSQL's text, so it needs no check.
         case .decimal, .variableScaleDecimal, .decimalText:
             return (.number, "CASE WHEN \(column)::text !~ '[NI]' THEN \(column) END")
         case .money: return (.number, "\(column)::numeric")

@@ -1,10 +1,10 @@
 package import ConnectAPI
 package import TextFormats
 
-/// The serialization of the ledger in a source offset. The serialized ledger may omit any table, because a restarted
-/// task checks each omitted table again.
+/// The serialization of the tables' verification state in a source offset. The serialized state may omit any table,
+/// because a restarted task compares each omitted table with its topic again.
 extension TableCheckLedger {
-    /// The member of the source offset that holds the ledger.
+    /// The key under which the source offset stores the serialized `TableCheckLedger`.
     package static let offsetKey = "verified_tables"
 
     private static let storedBytesMax = 16_384
@@ -13,10 +13,11 @@ extension TableCheckLedger {
     private static let restoredSuspicion =
         "An event before the task's start may have changed rows without change events"
 
-    /// Restores a ledger. Each table that is not verified needs another check.
+    /// Restores the tables' verification state from a source offset. Each table that is not verified must be compared
+    /// with its topic again.
     ///
-    /// - Parameter settingsDigest: A digest of the settings that determine the records. If the stored digest differs,
-    ///   the verified tables also need another check.
+    /// - Parameter settingsDigest: A digest of the connector settings that affect the records. If the stored digest
+    ///   differs, the verified tables must also be compared again.
     package init(stored json: JSONValue, settingsDigest: String) {
         self.init()
         isComplete = json["complete"]?.bool ?? false
@@ -50,9 +51,10 @@ extension TableCheckLedger {
         }
     }
 
-    /// Returns the JSON text for an offset. Each table has the form `definition/logging:time:differing rows:flags`. The
-    /// first part has the suffix `.topic name.topic ID`, and consists of digests. The suffix `.e` follows if records of
-    /// the topic have expired.
+    /// Returns the tables' verification state as JSON text for the source offset.
+    ///
+    /// The entry of a table has the form `DIGESTS:CHECK_TIME:DIFFERING_ROWS:FLAGS`. `DIGESTS` has the form
+    /// `definition/logging.topicName.topicID`, and ends with `.e` if records of the topic have expired.
     package func stored(settingsDigest: String) -> String {
         // Store the tables that have a warning first, because the size limit may cut off the list, and a restarted task
         // cannot detect the cause of such a warning again.
@@ -78,8 +80,8 @@ extension TableCheckLedger {
         ]).text()
     }
 
-    /// Returns a copy of `offset` that makes the task check its verified tables again. The worker stores this copy when
-    /// a user alters an offset, because the user may have moved the position past some changes.
+    /// Returns a copy of the source offset that makes the task compare all tables with their topics again. The worker
+    /// stores this copy when a user alters the offset, because the user may have moved the position past some changes.
     package static func requestingChecks(in offset: SourceOffset) throws(ConnectError)
         -> SourceOffset
     {
@@ -90,14 +92,16 @@ extension TableCheckLedger {
                 .failed, "The offset's member \(offsetKey) is \(error).",
                 remedy: "Remove the member from the offset.")
         }
-        // An empty digest matches the settings of no task, so the task checks all verified tables again.
+        // An empty settings digest never equals the digest of a task's settings, so the task compares all verified
+        // tables with their topics again.
         let ledger = TableCheckLedger(stored: json, settingsDigest: "")
         var result = offset
         result[offsetKey] = .string(ledger.stored(settingsDigest: ""))
         return result
     }
 
-    /// The flags are `p` (a check is pending), `s` (suspected) and `l` (events were lost).
+    /// Returns the serialized entry of one table. The flags are `p` (a comparison with the topic is pending), `s` (an
+    /// incident may have changed rows without change events) and `l` (change events may have been lost).
     private static func storedText(of entry: Entry) -> String {
         var flags = (entry.request == nil ? "" : "p") + (entry.suspicion == nil ? "" : "s")
         if entry.suspicion?.hasLostEvents == true { flags += "l" }

@@ -1,5 +1,5 @@
-/// The detection of topics that have lost records. The database's log shows neither a deleted or
-/// recreated topic, nor the records that retention or a DeleteRecords request has removed.
+/// The methods that detect that a captured table's topic has lost records. A topic loses records when it is deleted or
+/// recreated, and through retention or a DeleteRecords request. The database's log shows none of these events.
 extension TableCheckLedger {
     /// The properties of a topic that change when Kafka removes records other than by compaction.
     package struct TopicState: Sendable {
@@ -12,7 +12,8 @@ extension TableCheckLedger {
         }
     }
 
-    /// The short form of a topic's name and state that the ledger stores.
+    /// Short digests of a topic's name and ID, and whether records of the topic have expired. The source offset stores
+    /// this form for each captured table.
     struct TopicDigest: Equatable, Sendable {
         var name: String
         /// The digest of the topic's ID, or an empty string if the topic does not exist.
@@ -20,20 +21,22 @@ extension TableCheckLedger {
         var hasExpiredRecords = false
     }
 
-    /// The length of the digests of a topic. Complete digests would reduce the number of tables that an offset holds.
+    /// The number of characters that are kept of the digests of a topic's name and ID. Longer digests would reduce the
+    /// number of tables that fit into a source offset.
     private static let topicDigestLengths = (name: 7, id: 5)
 
-    /// True if the ledger has recorded the topic of at least one table.
+    /// True if the topic of at least one captured table has been recorded.
     package var hasTopics: Bool { entries.values.contains { $0.topic != nil } }
 
-    /// Returns the topics among `names` that the ledger has recorded for a table.
+    /// Returns the topics among `names` that are recorded as the topic of a captured table.
     package func recordedTopics(among names: [String]) -> [String] {
         let known = Set(entries.values.compactMap(\.topic?.name))
         return names.filter { known.contains(Self.digest(ofTopic: $0, state: nil).name) }
     }
 
-    /// Records the topic of a table's events before the transforms, unless the ledger has a topic for the table. The
-    /// ledger can then detect the deletion of that topic before the table's first check.
+    /// Records `name` as the topic of a table, unless a topic is already recorded. `name` is the topic before the
+    /// connector's transforms. The deletion of the topic can then be detected even before the table is first compared
+    /// with the topic.
     package mutating func assumeTopic(_ name: String, of table: String) {
         if entries[table]?.topic == nil { recordTopic(name, state: nil, of: table) }
     }
@@ -45,11 +48,12 @@ extension TableCheckLedger {
         setTopic(Self.digest(ofTopic: name, state: state), of: table)
     }
 
-    /// Requests a check of each table whose topic has lost records since the topic was last listed.
+    /// Updates the recorded state of the topics. If a topic has lost records since its previous listing, this method
+    /// requests a comparison of the table with the topic.
     ///
     /// - Parameter states: The state of each recorded topic that exists, by name.
-    /// - Parameter earlier: The ledger before the topics were listed. This method ignores a table if a command has
-    ///   recorded the table's topic since then, because `states` may omit that topic or have an older state of it.
+    /// - Parameter earlier: A copy of this value from before the topics were listed. This method skips a table whose
+    ///   recorded topic has changed since then, because `states` may be outdated for that topic.
     package mutating func updateTopics(
         to states: [String: TopicState], listedFor earlier: TableCheckLedger
     ) {
@@ -66,7 +70,8 @@ extension TableCheckLedger {
         entries[table]?.topic = current
         version += 1
         guard let known = entry.topic, known.name == current.name else { return }
-        // If the topic did not exist before, the first record of an empty table has created it. Nothing is lost.
+        // A changed topic ID means lost records only if the topic existed before. Otherwise the first event of a
+        // previously empty table has just created the topic.
         if current.id != known.id, !known.id.isEmpty {
             recordLostEvents(in: table, because: "The table's topic was deleted or recreated")
         } else if current.hasExpiredRecords, entry.outcome == .equal {

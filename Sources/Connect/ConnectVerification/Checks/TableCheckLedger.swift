@@ -17,20 +17,24 @@ package struct TableCheckLedger: Sendable {
         case failed(String)
     }
 
-    /// The sequence number of the latest request when a comparison began. The comparison satisfies only the requests up
-    /// to that number.
+    /// A token that records when the comparison of a table with its topic began. The token holds the sequence number of
+    /// the latest request for a comparison at that time. The comparison satisfies only the requests up to that number.
     package struct Ticket: Equatable, Sendable {
         fileprivate let sequence: Int
 
-        /// The ticket of an intermediate result, which satisfies no request.
+        /// The ticket for a provisional result of a comparison. Such a result appears in the status, but the pending
+        /// request for a comparison remains.
         package static let intermediate = Ticket(sequence: -1)
     }
 
-    /// The two texts with which a connector describes a captured table.
+    /// Two texts that summarize a captured table's definition and how the database logs the table's changes. If either
+    /// text changes, the table must be compared with its topic again.
     package struct Fingerprint: Sendable {
-        /// A text that changes with each DDL statement that can change rows. A comparison sees all effects of such DDL.
+        /// A text that changes with each DDL statement that can change the table's rows. Comparing the table with its
+        /// topic reveals all effects of such a statement.
         let definition: String
-        /// A text that changes if the log may have omitted inserts, updates or deletes of the table for some time.
+        /// A text that changes if the database's log may have omitted inserts, updates or deletes of the table for some
+        /// time.
         let logging: String
 
         package init(definition: String, logging: String) {
@@ -41,7 +45,8 @@ package struct TableCheckLedger: Sendable {
     struct Request: Sendable {
         var sequence: Int
         var notBefore: Int64 = 0
-        /// True if the latest cause of the request is an event that recurs in normal operation.
+        /// True if the comparison was last requested because of an event that recurs in normal operation, such as a
+        /// cascading delete. Such comparisons run with a backoff.
         var isRecurring = false
     }
 
@@ -49,15 +54,17 @@ package struct TableCheckLedger: Sendable {
     struct Suspicion: Sendable {
         /// A sentence without a final period that describes the incident.
         let event: String
-        /// True if consumers may have missed events. No comparison can show which events are missing, so only the
-        /// user can clear such a suspicion. A conclusive comparison clears any other suspicion.
+        /// True if consumers may have missed change events. Comparing the table with its topic cannot show which events
+        /// are missing, so only the user can clear such an incident. If the value is false, a conclusive comparison
+        /// clears the incident.
         var hasLostEvents = false
     }
 
     struct Entry: Sendable {
         /// The digest of `Fingerprint.definition`.
         var fingerprint = TableCheckLedger.digest(of: "")
-        /// The digest of `Fingerprint.logging`, or nil if no list of the captured tables has had the table yet.
+        /// The digest of `Fingerprint.logging`, or nil if the connector has not yet reported a fingerprint for the
+        /// table.
         var logging: String?
         /// The table's topic, with the state that the topic had when it was last listed.
         var topic: TopicDigest?
@@ -68,30 +75,34 @@ package struct TableCheckLedger: Sendable {
         var request: Request?
         /// The number of consecutive failed comparisons.
         var failures = 0
-        /// The earliest time for a check after an event that recurs in normal operation.
+        /// The earliest time at which a recurring event, such as a cascading delete, may trigger the next comparison of
+        /// the table with its topic.
         var backoffEnd: Int64 = 0
     }
 
-    /// The maximum number of remembered tables that are no longer captured.
+    /// The maximum length of `absentTables`, which lists the tables that are no longer captured.
     private static let absentTablesMax = 100
     private static let loggingDigestLength = 6
     private static let retryDelayMin: Int64 = 1_000
     private static let retryDelayMax: Int64 = 600_000
-    /// The backoff before a check that a recurring event has requested, as a multiple of the time that the previous
-    /// check needed for its reads.
+    /// The pause between two comparisons of a table that a recurring event triggers, as a multiple of the time that the
+    /// previous comparison spent reading.
     private static let backoffFactor: Int64 = 10
 
     var entries: [String: Entry] = [:]
-    /// The tables that have ceased to be captured, for example because of a rename, with the latest table last. If such
-    /// a table returns, its consumers have missed the changes of the meantime.
+    /// The tables that are no longer captured, for example because of a rename, with the most recent table last. If
+    /// such a table is captured again, its consumers have missed the changes that were made in between.
     var absentTables: [String] = []
-    /// A loss of events that may affect the tables without an entry. `update` applies the loss to these tables.
+    /// The description of an incident that may have lost change events before all captured tables were listed. `update`
+    /// records the incident for each table that it adds.
     var unlistedLoss: String?
-    /// The connector's ID, or nil if the task has never connected to the database.
+    /// The ID that the connector puts into the headers of its events, or nil if the task has never connected to the
+    /// database.
     package var writerID: WriterID? { didSet { version += 1 } }
-    /// True once the ledger has listed all captured tables. From then on, a table without an entry is a new table.
+    /// True once `entries` has an entry for every captured table. From then on, a table without an entry is a new
+    /// table.
     var isComplete = false
-    /// A number that changes whenever the status or the stored form may have changed.
+    /// A counter that increases whenever the tables' status or the serialized form of this value may have changed.
     package internal(set) var version = 0
     private var sequence = 0
 
@@ -101,7 +112,8 @@ package struct TableCheckLedger: Sendable {
 
     package func contains(_ table: String) -> Bool { entries[table] != nil }
 
-    /// Records the captured tables, and requests a check of each table that is new or has another fingerprint.
+    /// Records the captured tables. Requests a comparison with the topic for each table that is new or whose
+    /// fingerprint has changed.
     ///
     /// - Returns: The tables that are no longer captured.
     package mutating func update(to fingerprints: [String: Fingerprint]) -> [String] {
@@ -146,11 +158,11 @@ package struct TableCheckLedger: Sendable {
         version += 1
     }
 
-    /// Requests a check of a table.
+    /// Requests a comparison of a table with its topic.
     ///
-    /// - Parameter event: A sentence without a final period about the event that may have changed rows without change
-    ///   events, or nil for a routine check.
-    /// - Parameter isRecurring: True if the event can occur at any rate, so that the checks need a pause between them.
+    /// - Parameter event: A description of the incident that may have changed rows without change events, or nil for a
+    ///   routine comparison. The description is a sentence without a final period.
+    /// - Parameter isRecurring: True if the incident can occur at any rate, so that the comparisons need a backoff.
     package mutating func requestCheck(
         of table: String, because event: String?, isRecurring: Bool = false
     ) {
@@ -163,8 +175,8 @@ package struct TableCheckLedger: Sendable {
         entries[table] = entry
     }
 
-    /// Records that consumers may have missed events, and requests a check. The warning remains until
-    /// `acceptSuspicions` is called, even if a check finds no difference.
+    /// Records that consumers may have missed change events, and requests a comparison of the table with its topic. The
+    /// resulting warning remains until `acceptSuspicions` is called, even if the comparison finds no difference.
     ///
     /// - Parameter table: The affected table, or nil if any table may be affected.
     package mutating func recordLostEvents(
@@ -186,14 +198,15 @@ package struct TableCheckLedger: Sendable {
         entries[table]?.suspicion?.hasLostEvents == true
     }
 
-    /// Records that an event lacks the real value of a column. The table needs no check if its status already shows a
-    /// problem.
+    /// Requests a comparison of a table with its topic, because a change event lacks the real value of a column. Does
+    /// nothing if the table's status already shows a problem.
     package mutating func recordLostValue(in table: String) {
         guard let entry = entries[table], !entry.showsProblem else { return }
         requestCheck(of: table, because: nil, isRecurring: true)
     }
 
-    /// Requests a check of the tables whose status shows a problem, because a snapshot may have removed the problem.
+    /// Requests a new comparison with the topic for each table whose status shows a problem, because the completed
+    /// snapshot may have fixed the problem.
     package mutating func requestChecksAfterSnapshot() {
         for name in tables where entries[name]?.showsProblem == true {
             requestCheck(of: name, because: nil)
@@ -208,9 +221,11 @@ package struct TableCheckLedger: Sendable {
         version += 1
     }
 
-    /// Returns the tables whose check can begin, starting with the table whose last check is the oldest.
+    /// Returns the tables whose comparison with their topic is due. The table with the oldest previous comparison comes
+    /// first.
     ///
-    /// - Parameter interval: The time between the scheduled checks of a table, or 0 for no schedule.
+    /// - Parameter interval: The time in milliseconds between the scheduled comparisons of a table, or 0 for no
+    ///   schedule.
     package mutating func dueTables(now: Int64, interval: Int64) -> [String] {
         let expired = entries.filter {
             interval > 0 && $1.request == nil && now - ($1.checkedAt ?? 0) >= interval
@@ -220,13 +235,14 @@ package struct TableCheckLedger: Sendable {
             .map { ($1.checkedAt ?? 0, $0) }.sorted { $0 < $1 }.map(\.1)
     }
 
-    /// The ticket for a comparison that begins now.
+    /// The token that a comparison takes when it begins and later passes to `record`. The token identifies the requests
+    /// that the comparison satisfies.
     package var ticket: Ticket { Ticket(sequence: sequence) }
 
-    /// Records the outcome of a comparison.
+    /// Records the outcome of comparing a table with its topic.
     ///
     /// - Parameter readingTime: The time in milliseconds that the comparison's reads take at the configured rate. The
-    ///   backoff before the next check grows with this time.
+    ///   backoff before the next comparison grows with this time.
     package mutating func record(
         _ outcome: Outcome, of table: String, ticket: Ticket, now: Int64, readingTime: Int64 = 0
     ) {
@@ -237,7 +253,7 @@ package struct TableCheckLedger: Sendable {
             let delay = min(Self.retryDelayMin << min(entry.failures, 20), Self.retryDelayMax)
             entry.failures += 1
             entry.request?.notBefore = now + max(delay, readingTime)
-            // Show the failure only if the table still needs a check. A known difference always remains in the status.
+            // Show the failure only if a comparison is still pending. Never replace a known difference with a failure.
             if entry.request != nil, entry.differingRows == nil { entry.outcome = outcome }
         } else {
             // Retention can hide a difference, so only a conclusive comparison clears the warning about a difference.
@@ -254,17 +270,18 @@ package struct TableCheckLedger: Sendable {
         version += 1
     }
 
-    /// Returns a short hash of a text that is the same in all processes.
+    /// Returns a short hash of `text`. Every process computes the same hash for the same text.
     package static func digest(of text: String) -> String {
         String(FNV1a(of: text.utf8).value, radix: 36)
     }
 }
 
 extension TableCheckLedger.Entry {
-    /// The number of differing rows at the last check, or nil if that check found no difference.
+    /// The number of rows that differed from the topic in the last comparison, or nil if that comparison found no
+    /// difference.
     var differingRows: Int64? { if case .differs(let rows, _) = outcome { rows } else { nil } }
 
-    /// True if the last check has found differences, or was not conclusive.
+    /// True if the last comparison of the table with its topic found differences, or was not conclusive.
     var showsProblem: Bool {
         switch outcome {
         case .differs, .unverifiable: true

@@ -7,7 +7,7 @@ package final class TableChecks: Sendable {
 
     package struct Settings: Sendable {
         package var mode = Mode.off
-        /// The time between the scheduled checks of a table, or zero for no schedule.
+        /// The time between the scheduled comparisons of a table with its topic, or zero for no schedule.
         package var interval = Duration.zero
         /// The maximum number of table rows and topic records that a background check reads in a second.
         package var rowsPerSecond = 1
@@ -17,15 +17,16 @@ package final class TableChecks: Sendable {
 
     package struct State: Sendable {
         package var ledger = TableCheckLedger()
-        /// True while the task takes a snapshot, or has not reported its snapshots yet. No background check begins
-        /// while this value is true.
+        /// True while the task takes a snapshot, and until the task has first reported whether a snapshot is running.
+        /// No background comparison of a table with its topic begins while this value is true.
         package var isSnapshotRunning = true
-        /// True if a verification waits for the task's next offset.
+        /// True if a verification thread is waiting for the task to produce its next source offset.
         package var isOffsetRequested = false
         /// True if a user has requested that the task clears its warnings about lost changes.
         package var isClearingRequested = false
-        /// The number of requests to confirm that all streamed transactions are visible to queries, and the number of
-        /// these requests that the task has confirmed.
+        /// Two counters with which a verification thread waits until database queries can see all transactions that the
+        /// task has streamed. The thread increments `requested`. The task raises `confirmed` to that number once the
+        /// transactions are visible.
         package var visibility = (requested: 0, confirmed: 0)
     }
 
@@ -38,7 +39,7 @@ package final class TableChecks: Sendable {
         state.withLock { body(&$0) }
     }
 
-    /// Requests a check of a table. See `TableCheckLedger.requestCheck`.
+    /// Requests a comparison of a table with its topic. See `TableCheckLedger.requestCheck`.
     package func request(of table: String, because event: String) {
         withState { $0.ledger.requestCheck(of: table, because: event) }
     }

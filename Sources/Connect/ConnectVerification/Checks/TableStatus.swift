@@ -13,9 +13,9 @@ package struct TableStatus: Equatable, Sendable {
 
     package let table: String
     package let state: State
-    /// The end of the last completed check, in milliseconds since 1970.
+    /// The time at which the last comparison of the table with its topic ended, in milliseconds since 1970.
     package let checkedAt: Int64?
-    /// The number of differing rows at the last completed check, or nil if that check found no difference.
+    /// The number of rows that differed from the topic in the last completed comparison, or nil if no row differed.
     package let differingRows: Int64?
     /// The reason for the state `unverified`, or an explanation of the differences.
     package let detail: String?
@@ -39,7 +39,7 @@ extension TableCheckLedger {
     /// Returns the status of each table, with the tables that need attention first.
     ///
     /// - Parameter connector: The connector's name, for the commands that the warnings recommend.
-    /// - Parameter runsChecks: False if no background thread performs the requested checks.
+    /// - Parameter runsChecks: False if the background comparison of tables with their topics is turned off.
     package func statuses(connector: String, runsChecks: Bool) -> [TableStatus] {
         let all = entries.sorted { $0.key < $1.key }.map {
             Self.status(of: $0, entry: $1, connector: connector, runsChecks: runsChecks)
@@ -67,7 +67,8 @@ extension TableCheckLedger {
         case .unverifiable(let cause), .failed(let cause): detail = cause
         }
         let isChecking = runsChecks && entry.request != nil && entry.failures < failuresMax
-        // A pending check delays the warning only if that check is likely to clear the suspicion.
+        // Hold back the warning about an incident only if a pending comparison is likely to show that the table is
+        // correct.
         let mayBeCleared = isChecking && !hasLostEvents && !entry.showsProblem
         if state == .unverified, entry.suspicion != nil, !mayBeCleared {
             let reason = isChecking ? "" : detail.map { " \($0)" } ?? ""

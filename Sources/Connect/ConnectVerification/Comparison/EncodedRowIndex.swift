@@ -1,15 +1,17 @@
 package import Bytes
 
-/// An index of the latest record of each key in a topic, with which a check recognizes equal rows by their bytes.
+/// An index of the latest record of each key in a topic. The comparison of a table with its topic uses the index to
+/// recognize equal rows by their encoded bytes.
 ///
 /// Decoding a row and its record costs several times as much as capturing the row. A row *matches* if its encoded key
-/// and its encoded columns equal those of the key's latest record before the table scan. The check then needs to decode
-/// neither the row nor the key's records. The index proves only equality: `TableComparison` compares all other keys.
+/// and columns equal the bytes of the key's latest record before the table scan. Neither a matching row nor the records
+/// of its key need to be decoded. The index can prove only equality, so `TableComparison` compares all other keys.
 package struct EncodedRowIndex {
     package enum Verdict {
         case matches
         case needsComparison
-        /// An earlier row with the same key has matched. The comparison needs both rows to report the duplicate key.
+        /// The table has an earlier row with the same key, and that row was equal to the key's record.
+        /// `TableComparison` must receive both rows to report the duplicate key.
         case duplicatesMatchedRow
     }
 
@@ -35,12 +37,15 @@ package struct EncodedRowIndex {
     /// The hashes of the decoded keys, which reveal a key that has several encodings.
     private var decodedKeys: Set<Int> = []
     private var hasOmittedKeys = false
-    /// False if a record may affect a key whose bytes the record does not have. No row matches then.
+    /// False if the bytes of a record's key do not identify the rows that the record affects, as with a truncate event.
+    /// The index then reports no row as equal to its record.
     package private(set) var isUsable = true
 
+    /// Creates an empty index.
+    ///
     /// - Parameter terminator: The bytes whose last occurrence in an encoded value separates the row from the event's
     ///   metadata. The array is empty if the values have no metadata.
-    /// - Parameter keysMax: The maximum number of keys. The rows of further keys do not match.
+    /// - Parameter keysMax: The maximum number of indexed keys. The rows of any further keys need a full comparison.
     package init(terminator: [UInt8], keysMax: Int) {
         (self.terminator, self.keysMax) = (terminator, keysMax)
     }
@@ -48,7 +53,8 @@ package struct EncodedRowIndex {
     package var keyCount: Int { entries.count }
     package var matchedCount: Int { entries.values.count { $0.state == .matched } }
 
-    /// True if the comparison needs none of the indexed records, because each key has matched or is deleted.
+    /// True if every key in the topic is either deleted or has a table row with equal bytes. The indexed records then
+    /// need no further comparison.
     package var hasMatchedAllKeys: Bool {
         isUsable && !hasOmittedKeys
             && entries.values.allSatisfy { $0.state == .matched || $0.state == .deleted }
@@ -68,7 +74,8 @@ package struct EncodedRowIndex {
             rowHash: value.map(rowHash) ?? 0, partition: partition,
             state: value == nil ? .deleted : .written)
         if let earlier = entries[hash] {
-            // Only timestamps order the records of different partitions, and the index has no timestamps.
+            // The index cannot determine which record of a key is the latest if the records are in different
+            // partitions, because the index stores no timestamps. Such a key needs a full comparison.
             if earlier.partition != partition || earlier.state == .needsComparison {
                 entry.state = .needsComparison
             }

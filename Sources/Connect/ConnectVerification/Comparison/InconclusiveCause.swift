@@ -1,13 +1,14 @@
 /// A reason why the comparison of a table with its topic is not conclusive (decision 0499).
 ///
-/// A comparison is *conclusive* if it would have found each row in which the table differs from the copy of a consumer
-/// that has applied every record as the record arrived. The cases of this enum are the only exceptions. Each cause has
-/// two consequences:
+/// Consider a consumer that builds a copy of the table by applying every record as the record arrives. A comparison is
+/// *conclusive* if it would find every row in which that copy differs from the table. The cases of this enum are the
+/// only reasons for an inconclusive comparison. Each cause has two consequences:
 ///
 /// - The table is not reported as equal to its topic, so the comparison clears no warning.
-/// - A finding that the cause can explain is not a difference, so a repair writes nothing for that finding.
+/// - A mismatch that the cause can explain does not count as a difference, so a repair writes nothing for that key.
 package enum InconclusiveCause: Equatable, Sendable {
-    /// Sample changes could not be read back from their records. The text has the reason.
+    /// The verification cannot interpret the records that the connector's transforms and converters produce for sample
+    /// change events. The associated text is the reason.
     case unreadableLayout(String)
     /// The connector discards inserts, updates or deletes on purpose. The text names the responsible setting.
     case omittedChanges(by: String)
@@ -17,21 +18,24 @@ package enum InconclusiveCause: Equatable, Sendable {
     case discardedDeletes
     /// Retention or a DeleteRecords request has removed records from the topic.
     case expiredRecords
-    /// A table has no key, and a record of the table does not show that this connector has written the record.
+    /// The table has no key, and the topic has a record that cannot be attributed to this connector.
     case unknownWriter
-    /// The latest record of a key does not show that this connector has written the record for a compared table.
+    /// The latest record of a key cannot be attributed to this connector and to one of the compared tables. Another
+    /// producer may have written the record.
     case foreignRecord
-    /// The topic has only a placeholder for a value, and no earlier record with that value.
+    /// A record has a placeholder for an unchanged large (TOAST) value, and no earlier record in the topic has the real
+    /// value.
     case placeholder
     /// A record of the topic could not be read. The text has the reason.
     case skippedRecord(String)
     /// A row of the table could not be converted into a record. The text has the reason.
     case skippedRow(String)
-    /// Some values could not be compared, but the findings are not affected. The text has the reason.
+    /// Some column values could not be compared. The differences that were found are still valid. The associated text
+    /// is the reason.
     case skippedValues(String)
 
-    /// True if the cause can hide a difference. Any other cause makes a comparison inconclusive only if that cause
-    /// explains a finding.
+    /// True if this cause can prevent the comparison from finding a real difference. Any other cause makes a comparison
+    /// inconclusive only if the cause explains a mismatch that was found.
     var canHideDifferences: Bool {
         switch self {
         case .omittedRows, .unknownWriter, .placeholder: false
@@ -41,10 +45,11 @@ package enum InconclusiveCause: Equatable, Sendable {
         }
     }
 
-    /// Returns true if a key can have the finding although no change was lost.
+    /// Returns true if this cause can produce the given kind of mismatch between a table and its topic, although no
+    /// change was lost.
     ///
-    /// - Parameter isKeyless: True if the comparison counts the copies of each row. A missing row or record may then be
-    ///   a copy of any row.
+    /// - Parameter isKeyless: True if the table has no key, so that the comparison counts identical rows. A missing row
+    ///   or record may then affect the count of any row.
     func explains(_ finding: TableComparisonResult.Finding, isKeyless: Bool) -> Bool {
         let lacksRecords = finding == .onlyInTable || finding == .undecided
         return switch self {

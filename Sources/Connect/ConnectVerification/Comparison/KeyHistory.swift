@@ -32,10 +32,11 @@ struct KeyHistory {
         case onlyInTable
         case onlyInTopic
         case different(columns: [Int])
-        /// The row matches no state of the key, but the key changed during the table scan. Compaction may have removed
-        /// the matching record, or the change may have corrected a difference.
+        /// The row equals none of the key's records, but the key changed during the table scan. Compaction may have
+        /// removed the equal record, or the change may have corrected a difference.
         case undecided
-        /// The known values are equal, but the topic has only a placeholder for another value.
+        /// All comparable columns are equal, but the topic has only a placeholder for an unchanged large (TOAST)
+        /// column.
         case hasPlaceholder
     }
 

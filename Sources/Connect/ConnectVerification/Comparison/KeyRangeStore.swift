@@ -17,7 +17,8 @@ package struct ComparisonLimits {
 /// A function that creates an empty temporary file, which disappears when it is closed.
 package typealias TemporaryFileFactory = () throws -> any File
 
-/// A store that divides row versions into ranges of key hashes, so that each range can be compared in memory.
+/// A store that divides table rows and topic records into ranges of key hashes, so that each range can be compared in
+/// memory.
 ///
 /// A topic is not ordered by key. Without this store, each range would need another pass over the topic. The store has
 /// two lists for each range: the table rows and the topic records. The store keeps the order within a list, and creates

@@ -5,18 +5,19 @@
 struct KeylessRowHistory {
     var copiesInTable: Int64 = 0
 
-    /// The number of copies before the window, for a consumer that applies the records in offset order and ignores the
-    /// deletion of a row that it does not have.
+    /// The number of copies of the row according to the records that precede the table scan. The count applies the
+    /// records in offset order, and ignores a deletion while the count is 0.
     private var copiesInOffsetOrder: Int64 = 0
-    /// The additions minus the removals before the window. Unlike `copiesInOffsetOrder`, this sum does not depend on
-    /// the order of the records, which is unknown for the records of different partitions.
+    /// The row's insertions minus its deletions, in the records that precede the table scan. Unlike
+    /// `copiesInOffsetOrder`, this sum does not depend on the order of the records, which is unknown across partitions.
     private var sum: Int64 = 0
     private var firstPartition: Int?
     private var isInSeveralPartitions = false
-    /// The additions minus the removals in the window, or nil if the window has no record for the row.
+    /// The row's insertions minus its deletions, in the records that are concurrent with the table scan. The value is
+    /// nil if no such record affects the row.
     private var changeInWindow: Int64?
 
-    /// The number of copies that the topic had at the start of the window.
+    /// The number of copies of the row that the topic had before the table scan began.
     var copiesInTopic: Int64 { isInSeveralPartitions ? max(sum, 0) : copiesInOffsetOrder }
 
     /// Applies a record that adds a copy (`change` is 1) or removes a copy (`change` is -1).
@@ -34,8 +35,8 @@ struct KeylessRowHistory {
     func verdict(truncations: TruncateEvents) -> KeyHistory.Verdict {
         if truncations.isInWindow, copiesInTable == 0 { return .equal }
         if let changeInWindow {
-            // The scan may have read the table before or after the change. For a row with several copies, the change
-            // could therefore hide a missing or an additional copy.
+            // The row changed during the table scan, so the scan may or may not have seen the change. If the row has
+            // several copies, the change could hide a missing or an additional copy.
             let counts = [copiesInTable, copiesInTopic, copiesInTopic + changeInWindow]
             return counts.allSatisfy { $0 == 0 || $0 == 1 } ? .equal : .undecided
         }

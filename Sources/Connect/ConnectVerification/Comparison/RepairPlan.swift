@@ -1,6 +1,7 @@
 /// The number of rows that a repair would write to a topic and delete from the topic.
 package struct RepairPlan: Equatable, CustomStringConvertible {
-    /// A repair is large if it corrects more than this number of rows, and more than 1 % of the table's rows.
+    /// The number of rows that a repair may always correct without the user's consent. A larger repair needs consent if
+    /// it also corrects more than 1 % of the table's rows.
     private static let rowsWithoutConsentMax: Int64 = 1_000
 
     private let topic: String
@@ -8,7 +9,7 @@ package struct RepairPlan: Equatable, CustomStringConvertible {
     private let deletes: Int64
     private let tableRows: Int64
 
-    /// Returns nil if the comparison has found no difference that a repair can remove.
+    /// Creates the plan from the result of a comparison. Returns nil if no difference can be repaired.
     package init?(_ result: TableComparisonResult) {
         (topic, tableRows) = (result.topics[0], result.rowCount)
         writes = result.counts[.onlyInTable, default: 0] + result.counts[.different, default: 0]
@@ -16,7 +17,8 @@ package struct RepairPlan: Equatable, CustomStringConvertible {
         guard writes + deletes > 0 else { return nil }
     }
 
-    /// True if the repair needs the user's consent. A large difference is often intended, or has a systematic cause.
+    /// True if the repair is so large that it needs the user's consent. Many differing rows are often intended, or have
+    /// a systematic cause.
     package var isLarge: Bool {
         writes + deletes > max(Self.rowsWithoutConsentMax, tableRows / 100)
     }

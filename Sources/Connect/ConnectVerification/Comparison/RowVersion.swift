@@ -17,8 +17,8 @@ struct RowVersion: Equatable {
     let origin: Origin
     /// The hash of each column's value, indexed by column number. The array is nil if the record deletes the row.
     let columns: [ValueDigest]?
-    /// The encoded record that a repair needs if this version turns out to differ. The array is empty unless the
-    /// comparison is part of a repair.
+    /// The encoded Kafka record for this row, which a repair needs if the table and the topic differ for this key. The
+    /// array is empty unless the comparison is part of a repair.
     let payload: [UInt8]
 }
 

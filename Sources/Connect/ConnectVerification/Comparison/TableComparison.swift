@@ -5,14 +5,14 @@ internal import ConnectAPI
 /// Keys are compared within *groups*. The group of a capture connector is a topic with all tables that are routed to
 /// the topic. The group of a sink is a table with all topics that are written to the table.
 package final class TableComparison {
-    /// A key whose row certainly differs from the key's state in the topic.
+    /// A key for which the table and the topic are known to differ.
     package struct DifferingKey {
         package let group: Int
-        /// The number of the table's rows with this key, and the payload of such a row. The number exceeds 1 only for
-        /// identical rows of a table without a key.
+        /// The number of the table's rows with this key, and the encoded record for such a row. The number exceeds 1
+        /// only for identical rows of a table without a key.
         package let inTable: (count: Int64, payload: [UInt8])
-        /// The number of the topic's rows with this key, and a payload. If the topic has more such rows than the table,
-        /// the payload belongs to the latest record that wrote such a row.
+        /// The number of rows with this key according to the topic, and an encoded record for such a row. If the topic
+        /// has more such rows than the table, the record is the latest record that wrote such a row.
         package let inTopic: (count: Int64, payload: [UInt8])
         package let key: RowKey
     }
@@ -24,14 +24,15 @@ package final class TableComparison {
         var columnNumbers: [String: Int] = [:]
         var truncations = TruncateEvents()
         var isKeyless = false
-        /// For each kind of finding, the first cause that explains such a finding.
+        /// For each kind of mismatch, the first recorded cause that can produce such a mismatch although no change was
+        /// lost.
         var explanations: [TableComparisonResult.Finding: InconclusiveCause] = [:]
     }
 
     private struct KeyState {
         var history: KeyHistory
-        /// The number of the table's rows with this key. In a group without keys, this value also counts the row's
-        /// copies in the topic.
+        /// The number of the table's rows with this key. For a table without a key, this value also counts the copies
+        /// of the row in the topic.
         var copies = KeylessRowHistory()
         var rowPayload: [UInt8] = []
         var recordPayload: [UInt8] = []
@@ -59,9 +60,10 @@ package final class TableComparison {
         store = KeyRangeStore(limits: limits, makeFile: makeFile)
     }
 
-    /// Adds a table and a topic to their group, which is created if necessary.
+    /// Registers a table and its topic for the comparison. Tables and topics that must be compared together, such as
+    /// the tables that share a topic, form a *group*.
     ///
-    /// - Returns: The number of the group.
+    /// - Returns: The number of the group, which is created if necessary.
     package func addToGroup(table: String, topic: String) throws -> Int {
         let name = direction == .tableToTopic ? topic : table
         let number = groupNumbers[name] ?? groups.count
@@ -83,8 +85,8 @@ package final class TableComparison {
         return number
     }
 
-    /// Declares that the keys of a group are digests of whole rows. The comparison then counts the copies of each row.
-    /// This call must precede the group's calls of `declare`.
+    /// Declares that the tables of a comparison group have no key, so that a digest of the whole row serves as the key.
+    /// The comparison then counts the copies of each row. Call this method before any call of `declare` for the group.
     package func declareKeyless(_ group: Int) { groups[group].isKeyless = true }
 
     package func add(_ row: DigestedRow, to group: Int, payload: [UInt8] = []) throws {
@@ -95,7 +97,8 @@ package final class TableComparison {
                 columns: digests(of: row, in: group), payload: payload))
     }
 
-    /// Counts rows that the caller has found to be equal to their records, and has therefore not added.
+    /// Adds to the row count of a result the rows that the caller has already found equal to their records. The caller
+    /// does not pass these rows to the comparison.
     package func countEqualRows(_ count: Int, in group: Int) {
         groups[group].result.rowCount += Int64(count)
     }
@@ -116,7 +119,7 @@ package final class TableComparison {
         )
     }
 
-    /// Records a reason why the comparison of a group is not conclusive.
+    /// Records a reason why the comparison of the tables and topics in `group` is not conclusive.
     ///
     /// - Parameter count: The number of rows or records that the caller has skipped for this reason.
     package func declare(_ cause: InconclusiveCause, in group: Int, skipping count: Int64 = 0) {
@@ -129,22 +132,24 @@ package final class TableComparison {
         }
     }
 
-    /// Returns false if the comparison cannot prove any difference in a group, so that reading its data is useless.
+    /// Returns false if the comparison of the tables and topics in `group` cannot prove any difference, so that reading
+    /// their data is useless.
     package func canFindDifferences(in group: Int) -> Bool {
         !groups[group].result.isAbandoned
             && groups[group].explanations.count < TableComparisonResult.Finding.allCases.count
     }
 
-    /// Records that a table of a group could not be read to its end. The group's keys are then not compared.
+    /// Gives up the comparison of the tables and topics in `group`, because a table could not be read to its end.
     package func abandon(_ group: Int, because cause: String) {
         (groups[group].result.skipCause, groups[group].result.isAbandoned) = (cause, true)
     }
 
-    /// Compares all keys, and returns the result of each group. The caller may add more records and compare again.
+    /// Compares all keys, and returns one result for each group of tables and topics. The caller may add more records
+    /// and compare again.
     ///
-    /// - Parameter onProgress: Receives the number of compared ranges and the number of all ranges. An error that the
-    ///   function throws ends the comparison.
-    /// - Parameter onFinding: Receives each key that differs or is undecided.
+    /// - Parameter onProgress: Receives the number of compared key ranges and the number of all key ranges. An error
+    ///   that the function throws ends the comparison.
+    /// - Parameter onFinding: Receives each key that differs, or that concurrent changes have made impossible to judge.
     /// - Parameter onDifference: Receives each difference that a repair can remove.
     package func compare(
         onProgress: (_ completed: Int, _ total: Int) throws -> Void,
@@ -239,8 +244,9 @@ package final class TableComparison {
         }
     }
 
-    /// Adds the finding for a key to `result`, and returns the finding. Returns nil if the row equals the key's state
-    /// in the topic, or if an `InconclusiveCause` explains the finding.
+    /// Compares the table row of one key with the key's records. Adds a mismatch to `result`, and returns the kind of
+    /// the mismatch. Returns nil if the row equals the key's state in the topic, or if an `InconclusiveCause` explains
+    /// the mismatch.
     private func addFinding(
         of state: KeyState, key: RowVersion.QualifiedKey, to result: inout TableComparisonResult
     ) -> TableComparisonResult.Finding? {

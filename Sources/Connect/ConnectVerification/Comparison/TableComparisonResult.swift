@@ -23,7 +23,7 @@ package struct TableComparisonResult {
     package internal(set) var tables: [String] = []
     package internal(set) var topics: [String] = []
     package internal(set) var rowCount: Int64 = 0
-    /// The number of rows and records that were not compared, or whose finding is not a proven difference.
+    /// The number of rows and records that were not compared, or whose mismatch is not a proven difference.
     var skippedCount: Int64 = 0
     /// The first reason why the comparison is not conclusive, or nil if the comparison is conclusive.
     package internal(set) var skipCause: String?
@@ -60,7 +60,8 @@ package struct TableComparisonResult {
         if skipCause == nil { skipCause = cause.reason }
     }
 
-    /// Replaces the findings with the findings of a later comparison that has included all keys with findings.
+    /// Replaces the mismatches in this result with the mismatches of a later comparison. The later comparison must have
+    /// included every key that had a mismatch.
     package mutating func replaceFindings(with later: TableComparisonResult) {
         skipCause = skipCause ?? later.skipCause
         (counts, examples) = (later.counts, later.examples)
@@ -93,7 +94,8 @@ package enum VerificationOutcome: String {
     /// Every row was compared, and no difference was found.
     case equal
     case different
-    /// No difference was found, but the comparison was not conclusive, or some keys are undecided.
+    /// No difference was found, but the comparison was not conclusive, or some keys changed during the table scan and
+    /// could not be judged.
     case incomplete
 
     /// Combines the outcomes of all tables. A verification that has found no table is incomplete.

@@ -1,7 +1,8 @@
 package import ConnectAPI
 
-/// Functions that read Debezium's envelope, for the events that have no key (docs/design/capture.md). The values of all
-/// columns identify a row of a table without a key, so the events must have the envelope with the complete old row.
+/// Functions that extract rows from the change events of tables without a key (docs/design/capture.md). Such a row is
+/// identified by the values of all its columns. The events must therefore have Debezium's envelope with the complete
+/// old row.
 package enum ChangeEventContents {
     /// Returns the names of the columns in an event's new row, or nil if the event has no new row.
     static func columnNames(of event: ConnectRecord) -> Set<String>? {
@@ -30,8 +31,8 @@ package enum ChangeEventContents {
         }
     }
 
-    /// Returns a hash of the old row and of the new row of an event without a key, as far as the event has these rows.
-    /// The hashes are valid only within one process.
+    /// Returns the hashes of the old row and the new row in a change event without a key. The result omits a row that
+    /// the event lacks. The hashes are valid only within one process.
     package static func keylessRowHashes(of event: ConnectRecord) -> [Int] {
         guard event.key.value.isNull else { return [] }
         return ["before", "after"].compactMap {

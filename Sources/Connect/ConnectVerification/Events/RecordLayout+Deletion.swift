@@ -2,8 +2,9 @@ package import ConnectAPI
 
 /// The construction of the records with which a repair removes a key from a topic.
 ///
-/// The row no longer exists, and a record cannot be converted back into a row. A repair therefore takes the key's last
-/// record, and applies the differences between a sample write and the sample deletion of the same row.
+/// The row no longer exists, and a record cannot be converted back into a row. A repair therefore builds the delete
+/// records from the key's last record. To find the fields that must change, the repair compares the records of a sample
+/// insert and a sample delete.
 extension RecordLayout {
     /// Returns true if `deletion(after:)` produces the same records for a sample row as the connector's pipeline does.
     func reproducesSampleDeletion() -> Bool {
@@ -13,7 +14,7 @@ extension RecordLayout {
         }
     }
 
-    /// Returns the decoded records that delete the row that `last` has written.
+    /// Returns the decoded records that delete a row. `last` is the latest record that wrote the row.
     package func deletion(after last: ConnectRecord) -> [ConnectRecord] {
         let write = samples.withOtherMetadata.create.value.value
         let rows = (
@@ -30,8 +31,9 @@ extension RecordLayout {
         }
     }
 
-    /// Changes the fields of `target` that differ between two sample values. This method adds no field and changes no
-    /// field's type, because `target` may have an older schema.
+    /// Returns `target` with the field changes that turn the sample insert `change.write` into the sample delete
+    /// `change.delete`. This method adds no field and changes no field's type, because `target` may have an older
+    /// schema.
     private static func applying(
         _ change: (write: Value, delete: Value), to target: Value,
         rows: (sample: ValueDigest, deleted: Value)
@@ -42,7 +44,7 @@ extension RecordLayout {
                 ValueDigest(new) != ValueDigest(written)
             else { continue }
             if ValueDigest(new) == rows.sample {
-                // The field receives the old row, as the field `before` of an envelope does.
+                // This field holds the old row in a delete event, like the field `before` of Debezium's envelope.
                 changes[name] = rows.deleted
             } else if new.namedFields != nil {
                 changes[name] = applying((written, new), to: old, rows: rows)

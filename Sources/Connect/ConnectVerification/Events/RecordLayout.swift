@@ -5,10 +5,10 @@ package import ConnectAPI
 /// hold metadata, and how a record marks a deletion (decision 0499).
 ///
 /// Transforms can rename, move and drop any field. The layout is therefore derived from sample changes that have passed
-/// through the connector's transforms and converters. A layout exists only if it reads each sample as the change that
-/// the sample represents.
+/// through the connector's transforms and converters. The initializer throws unless the derived rules interpret every
+/// sample correctly.
 package struct RecordLayout {
-    /// A field of the row, and the value that the field has in the record of a delete event.
+    /// A field and a value that mark a record as a deletion, such as `__deleted=true`.
     private struct DeletionMarker {
         let name: String
         let value: Value
@@ -23,9 +23,11 @@ package struct RecordLayout {
     /// The names of the nested fields that lead from a record's value to the row, such as `after`.
     let rowPath: [String]
     private var metadataFields: Set<String> = []
-    /// The markers that all records of delete events have. The list is empty if the row of such a record is null.
+    /// The field values that mark a record as a deletion, such as `__deleted=true`. The list is empty if a delete
+    /// record has a null row instead.
     private var deletionMarkers: [DeletionMarker] = []
-    /// False if the records of `deletion(after:)` would contain values of the sample row, for example in a header.
+    /// True if a repair can build delete records with `deletion(after:)`. The value is false if these records would
+    /// contain values of the sample row, for example in a header.
     package private(set) var canConstructDeletions = false
 
     package var isKeyless: Bool { keylessColumns != nil }
@@ -84,15 +86,16 @@ package struct RecordLayout {
         return [.write(DigestedRow(key: key, columns: columns))]
     }
 
-    /// Returns true if a record shows that a connector with this `topic.prefix` has written it for this table.
+    /// Returns true if a record names this table and this connector's `topic.prefix` as its origin.
     ///
-    /// - Parameter isOnlyTable: True if the connector cannot write the events of another table to the topic, so that
-    ///   the record needs to name only the connector.
+    /// - Parameter isOnlyTable: True if the connector writes no other table to the topic. The record then needs to name
+    ///   only the connector.
     package func isOwner(of record: ConnectRecord, isOnlyTable: Bool) -> Bool {
         origin.partsNamed(by: record).map { $0.connector && ($0.table || isOnlyTable) } ?? false
     }
 
-    /// Returns true if a record shows that this connector has written it, whatever names other connectors use.
+    /// Returns true if a record's header contains this connector's `WriterID`. Unlike `topic.prefix`, that ID is not
+    /// shared with other connectors.
     package func hasWriterID(_ record: ConnectRecord) -> Bool {
         guard let writer else { return false }
         return record.headers.contains {
@@ -100,7 +103,8 @@ package struct RecordLayout {
         }
     }
 
-    /// Returns an empty index for the table's records, or nil if the bytes of a record do not show where its row ends.
+    /// Returns an empty index for comparing the table's rows with records as encoded bytes. Returns nil if an encoded
+    /// record cannot be split into the row and the event's metadata.
     ///
     /// - Parameter event: The snapshot event from which this layout was derived.
     package func makeIndex(event: ConnectRecord, pipeline: some EventPipeline, keysMax: Int)
@@ -111,7 +115,8 @@ package struct RecordLayout {
             let names = value.namedFields?.map(\.name)
         else { return nil }
         guard !rowPath.isEmpty else { return EncodedRowIndex(terminator: [], keysMax: keysMax) }
-        // In Debezium's envelope, the version is the first value that follows the row.
+        // In Debezium's envelope, `source.version` is the first value after the row, so its bytes mark the end of the
+        // row.
         guard rowPath == ["after"], names.starts(with: ["before", "after", "source"]),
             let version = value[path: ["source", "version"]]?.string
         else { return nil }
@@ -121,17 +126,20 @@ package struct RecordLayout {
                 EncodedRowIndex.row(in: $0, before: terminator)
             }
         }
-        // The two results are equal if the converter writes the version before the row.
+        // If two different rows give the same bytes, the converter writes `source.version` before the row. The version
+        // then cannot mark the end of the row.
         return rows[0] == rows[1] ? nil : EncodedRowIndex(terminator: terminator, keysMax: keysMax)
     }
 
-    /// Returns true if the table has no key, and a record has a column that the table lacked at the time of the sample.
+    /// Returns true if a record of a table without a key has a column that the table lacked when this layout was
+    /// derived.
     package func hasUnknownColumn(_ record: ConnectRecord) -> Bool {
         guard let keylessColumns else { return false }
         return ChangeEventContents.columnNames(of: record)?.isSubset(of: keylessColumns) == false
     }
 
-    /// Returns whether a row has all deletion markers, or nil if the row lacks the field of a marker.
+    /// Returns true if a row has all the field values that mark a deletion, such as `__deleted=true`. Returns nil if
+    /// the row lacks one of these fields.
     private func hasDeletionMarkers(_ row: Value) -> Bool? {
         for marker in deletionMarkers {
             guard let value = row[field: marker.name] ?? (marker.value.isNull ? .null : nil) else {
@@ -148,8 +156,9 @@ package struct RecordLayout {
         row.namedFields ?? [("value", row)]
     }
 
-    /// Returns the path to the row, by descending into the nested structs that differ between a write and a delete
-    /// event. If the record of a delete event has no value, this method compares the writes of two rows instead.
+    /// Returns the names of the nested fields that lead from a record's value to the row. The method follows the nested
+    /// structs that differ between the sample insert and the sample delete. If the sample delete has no value, the
+    /// method compares the inserts of two different rows instead.
     private static func findRowPath(in samples: SampleRecords) -> [String] {
         var write = samples.original.create.value.value
         var other = samples.original.delete?.value.value ?? .null
@@ -172,7 +181,8 @@ package struct RecordLayout {
         return ValueDigest(Self.fields(of: row).first { $0.name == name }?.value ?? .null)
     }
 
-    /// Finds the fields that differ between the records that write the same row.
+    /// Finds the fields that hold event metadata instead of column values. A field holds metadata if it differs between
+    /// sample records that write the same row.
     private mutating func findMetadataFields() throws(ConnectError) {
         let create = samples.original.create
         let names = Self.fields(of: create.value.value[path: rowPath] ?? .null).map(\.name)
@@ -192,7 +202,8 @@ package struct RecordLayout {
         metadataFields = Set(metadata)
     }
 
-    /// Finds the fields that have the same value in the records of all delete events, and other values in all writes.
+    /// Finds the fields that mark a record as a deletion. Such a field has one fixed value in all sample deletes, and
+    /// never has that value in a sample insert, update or snapshot event.
     private mutating func findDeletionMarkers() {
         guard let delete = samples.original.delete else { return }
         let deletes = [samples.withOtherMetadata.delete, samples.withOtherRow.delete]
@@ -201,12 +212,14 @@ package struct RecordLayout {
             deletes.allSatisfy { $0.map { digest(ofField: name, in: $0) } == ValueDigest(value) }
                 && !writes.contains { digest(ofField: name, in: $0) == ValueDigest(value) }
         }
-        // Prefer a copy of the event's operation, because the other candidates may be columns that DDL can change.
+        // Prefer metadata fields, such as a copy of the event's `op`. The other candidates may be table columns, which
+        // DDL can change.
         let operations = markers.filter { metadataFields.contains($0.name) }
         deletionMarkers = (operations.isEmpty ? markers : operations).map(DeletionMarker.init)
     }
 
-    /// Throws unless each sample record is read as the change that the sample represents.
+    /// Throws unless this layout interprets each sample record as the insert, update or delete that produced the
+    /// record.
     private func checkSamples() throws(ConnectError) {
         let key = writtenKey(of: samples.snapshot)
         // An update of a row without a key removes a copy of the old row, and adds a copy of the new row.
@@ -234,7 +247,7 @@ package struct RecordLayout {
         if case .write(let row)? = effects(of: record)?.last { row.key } else { nil }
     }
 
-    /// Returns true if a record has no other effect than to delete the row with the given key.
+    /// Returns true if the only effect of a record is to delete the row with the given key.
     package func deletes(_ key: RowKey, _ record: ConnectRecord) -> Bool {
         effects(of: record)?.allSatisfy { if case .delete(key) = $0 { true } else { false } }
             ?? false

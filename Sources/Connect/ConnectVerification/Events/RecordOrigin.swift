@@ -19,7 +19,8 @@ struct RecordOrigin {
 
     private var names: [(part: Part, location: Location, value: Value)] = []
 
-    /// Finds the values that change with the origin of a sample, but neither with its row nor with its metadata.
+    /// Finds the fields and headers that name the connector, the database or the table. Such a value differs in the
+    /// sample records of another connector, database or table, but is the same in all sample records of this table.
     init(_ samples: SampleRecords) {
         let (create, others) = (samples.original.create, [samples.withOtherRow.create])
         let locations =
@@ -36,7 +37,8 @@ struct RecordOrigin {
         }
     }
 
-    /// Returns the parts of the origin that a record names, or nil if the record names another origin.
+    /// Returns whether a record names this connector, and whether the record names this table. Returns nil if the
+    /// record names a different connector, database or table.
     func partsNamed(by record: ConnectRecord) -> (connector: Bool, table: Bool)? {
         var parts = (connector: false, table: false)
         for (part, location, expected) in names {

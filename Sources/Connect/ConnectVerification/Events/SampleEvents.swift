@@ -1,13 +1,14 @@
 internal import ConnectAPI
 
-/// The methods that derive sample change events from a snapshot event. Each method changes one aspect of the event, so
-/// that the differences after the transforms show which parts of a record depend on that aspect.
+/// The methods that derive sample change events from a snapshot event. Each method changes one aspect of the event,
+/// such as the row or the timestamp. Comparing the transformed samples then shows which fields of a record depend on
+/// that aspect.
 extension ConnectRecord {
     /// The fields of an event's `source` that are the same in all events of a table.
     private static let constantSourceFields = ["connector", "name", "db", "schema", "table"]
     private static let connectorHeader = "__debezium.context.connectorLogicalName"
-    /// The amount that is added to a sample's timestamp. The amount exceeds a day in every time unit, so the date
-    /// changes too.
+    /// The amount that is added to a timestamp to derive a second sample event. The amount exceeds a day in every time
+    /// unit, so the date changes too.
     private static let largeIncrement: Int64 = 100_000_000_000_001
 
     var createEvent: ConnectRecord { replacing(["op": .string("c")]) }
@@ -22,7 +23,7 @@ extension ConnectRecord {
         return record
     }
 
-    /// The event of the same row with another time, log position, transaction and run ID.
+    /// A copy of this change event that has the same row, but a different time, log position, transaction and run ID.
     var withOtherMetadata: ConnectRecord {
         var changes: [String: Value] = [:]
         for field in value.value.struct?.schema.fields ?? []
@@ -33,7 +34,7 @@ extension ConnectRecord {
         return replacing(changes).changingHeader(WriterID.headerName)
     }
 
-    /// The event of a row with another key and other values.
+    /// A copy of this change event that has a different key and different column values.
     var withOtherRow: ConnectRecord {
         var record = replacing(["after": Self.otherRow(than: row)])
         record.key.value = Self.otherRow(than: key.value)
@@ -97,8 +98,8 @@ extension ConnectRecord {
         return .struct(contents)
     }
 
-    /// Returns another value that a transform is likely to accept. Nested values and texts that have the format of a
-    /// date or a time remain unchanged.
+    /// Returns a value that differs from `value` and that a transform is likely to accept. Nested values, and strings
+    /// in the format of a date or a time, are returned unchanged.
     private static func otherColumnValue(than value: Value, _ schema: Schema) -> Value {
         switch value {
         case .boolean(let flag): .boolean(!flag)
@@ -121,7 +122,8 @@ extension ConnectRecord {
 }
 
 extension Value {
-    /// Returns a struct or a map with other values for some of its fields. This method adds no field.
+    /// Returns a copy of this struct or map in which the fields in `changes` have new values. This method adds no
+    /// field.
     func replacingFields(_ changes: [String: Value]) -> Value {
         if var contents = self.struct {
             for field in contents.schema.fields {

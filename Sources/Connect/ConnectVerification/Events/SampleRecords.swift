@@ -15,7 +15,7 @@ package protocol EventPipeline {
 
 /// The records that a consumer receives for sample changes of one table (decision 0499).
 struct SampleRecords {
-    /// The records of the changes of one row.
+    /// The records that a consumer receives when one sample row is inserted and deleted.
     struct Changes {
         let create: ConnectRecord
         /// The record of the delete event, or nil if the transforms drop the event.
@@ -29,16 +29,19 @@ struct SampleRecords {
     let snapshot: ConnectRecord
     let update: ConnectRecord
     let original: Changes
-    /// The changes of the same row at another time and log position.
+    /// The records for the same sample row, from events with a different time and log position.
     let withOtherMetadata: Changes
     let withOtherRow: Changes
-    /// The create event of the original row from other origins. An origin is omitted if its record has another topic.
+    /// The records for the sample insert as it would come from a different connector, database or table. The list omits
+    /// a record that the transforms route to a different topic.
     let otherOrigins: [(part: RecordOrigin.Part, record: ConnectRecord)]
 
-    /// The records that write the original row.
+    /// The records of all sample events that write the original sample row: the snapshot event, two inserts and an
+    /// update.
     var writes: [ConnectRecord] { [snapshot, original.create, withOtherMetadata.create, update] }
 
-    /// Passes the samples through a pipeline. Throws a data error if the records cannot be a copy of the table.
+    /// Derives sample events from `event`, and passes them through the connector's transforms and converters. Throws a
+    /// data error if a consumer could not build a copy of the table from the resulting records.
     ///
     /// - Parameter event: A snapshot event of the table.
     init(event: ConnectRecord, writesTombstones: Bool, pipeline: some EventPipeline)

@@ -4,12 +4,12 @@ internal import ConnectAPI
 /// The identity of a capture connector, which distinguishes its records from the records of every other connector with
 /// the same `topic.prefix` (decision 0522).
 ///
-/// Each event has the ID as the first half of the UUID in Debezium's header for the run ID. The connector's offset
-/// stores the ID, so that the ID does not change with the server or its address.
+/// The ID forms the first half of the UUID in each event's header `__debezium.context.runId`. The source offset stores
+/// the ID, so the ID stays the same if the database server or its address changes.
 package struct WriterID: Equatable, Sendable {
     package static let headerName = "__debezium.context.runId"
 
-    /// The first three groups of a UUID.
+    /// The ID in the form of the first three groups of a UUID, such as `1b4e28ba-2fa1-11d2`.
     let text: String
 
     init(text: String) { self.text = text }
@@ -30,13 +30,14 @@ package struct WriterID: Equatable, Sendable {
         text = runID.split(separator: "-").prefix(3).joined(separator: "-")
     }
 
-    /// Returns a run ID, which has the form of a UUID.
+    /// Returns a value for the header `__debezium.context.runId`. The value is a UUID that consists of this ID and
+    /// `random`.
     package func runID(random: UInt64) -> String {
         "\(text)-\(Self.groups(of: random, lengths: [4, 12]))"
     }
 
-    /// Returns true if a header's value is a run ID of this connector. A header converter may have enclosed the run ID,
-    /// for example in quotation marks.
+    /// Returns true if a header's value contains this connector's ID. The ID may be anywhere in the value, because a
+    /// header converter may have added characters such as quotation marks.
     func isPart(of value: Value) -> Bool {
         let bytes =
             if case .bytes(let bytes) = value { bytes } else { Array((value.string ?? "").utf8) }

@@ -27,8 +27,9 @@ final class TopicScanner {
         self.init(services, admin: admin)
     }
 
-    /// Creates the scanner of a verification. A source connector has no consumer settings, so the scanner uses the
-    /// producer settings of a source connector that writes to another cluster.
+    /// Creates a scanner that reads the topics of a connector for a verification. If a source connector writes to
+    /// another cluster, the scanner connects with the connector's producer settings, because a source connector has no
+    /// consumer settings.
     convenience init(verifying services: PluginServices) throws(ConnectError) {
         let isRemote =
             services.setup.plugin.kind != .sink

@@ -5,40 +5,42 @@ internal import ConnectVerification
 internal import Model
 private import Synchronization
 
-/// The records with which a repair writes or deletes one row.
+/// The Kafka records with which a repair corrects one row in a topic, by writing or deleting the row.
 struct Correction {
     var records: [ProducerRecord]
-    /// For a table without a key, the hash by which the task recognizes streamed changes of the row. The hash is nil if
-    /// the table no longer has the row. Deleting a surplus copy is correct whether it happens before or after a
-    /// streamed change.
+    /// For a table without a key, the hash of the row. The task uses the hash to drop this correction if the row has
+    /// changed since the repair began.
+    ///
+    /// The hash is nil if the table no longer has the row. Deleting a surplus copy of a row is correct both before and
+    /// after a concurrent change.
     var rowHash: Int?
 }
 
 /// The state that a running capture task shares with the threads that verify and repair its topics
 /// (docs/design/capture.md).
 ///
-/// A repair gives its records to the task, which writes them after one of its own batches. The task omits the repair
-/// records of a key if the task has written a *live change* of that key since the repair began, because that change is
-/// newer. A live change is a change that the task has captured from the database.
+/// A repair passes its records to the task, and the task writes these records after its next batch. If the task has
+/// captured a change of a key since the repair began, the task drops the repair records of that key, because the
+/// captured change is newer.
 final class VerifiedTask: Sendable {
     struct RepairSummary {
-        /// The number of written corrections for each topic.
+        /// The number of row corrections that the task has written to each topic.
         var counts: [Identifier: Int64] = [:]
-        /// True if the task has omitted a correction because of a live change.
+        /// True if the task has dropped a row correction, because the task had captured a newer change of that row.
         var hasOmissions = false
     }
 
     private struct Repair {
         let topics: Set<Identifier>
-        /// The encoded keys of the live changes since the repair began. For a change without a key, the filter has the
-        /// hashes of the old and the new row.
+        /// The encoded keys of the changes that the task has captured since the repair began. For a change without a
+        /// key, the filter contains the hashes of the old row and the new row.
         var changedKeys = KeyFilter()
         /// True if the task has polled a truncate event since the repair began. That event may affect any row.
         var hasSeenTruncateEvent = false
-        /// The corrections that the task has not taken yet.
+        /// The row corrections that wait for the task to write them.
         var queue: [Correction] = []
         var queuedBytes = 0
-        /// True if the task has taken records that Kafka has not acknowledged or committed yet.
+        /// True if the task has written repair records that Kafka has not acknowledged or committed yet.
         var isUnconfirmed = false
         var summary = RepairSummary()
     }
@@ -84,7 +86,8 @@ final class VerifiedTask: Sendable {
         }
     }
 
-    /// The summary of the running repair, or nil until Kafka has acknowledged or committed all queued records.
+    /// The summary of the running repair. The value is nil until Kafka has acknowledged or committed all queued repair
+    /// records.
     var repairSummary: RepairSummary? {
         repair.withLock {
             $0.flatMap { $0.queue.isEmpty && !$0.isUnconfirmed ? $0.summary : nil }
@@ -98,8 +101,8 @@ final class VerifiedTask: Sendable {
     var hasQueuedRecords: Bool { repair.withLock { $0?.queue.isEmpty == false } }
     var hasUnconfirmedRecords: Bool { repair.withLock { $0?.isUnconfirmed == true } }
 
-    /// Records the keys of a batch that the task is about to write, and returns the repair records that follow the
-    /// batch.
+    /// Returns the queued repair records that the task must write after `batch`. This method first records the keys in
+    /// `batch`, so that no repair record overwrites a newer change.
     ///
     /// - Parameter events: The records of the batch before the transforms and the converters.
     func repairRecords(after batch: [ProducerRecord], events: ArraySlice<SourceRecord>)
@@ -144,7 +147,7 @@ final class VerifiedTask: Sendable {
 
 /// The running capture tasks of a worker, by connector. A capture connector has one task.
 final class VerifiedTasks: Sendable {
-    /// A function that starts the thread of a task's background checks.
+    /// A function that starts the background thread that compares a capture task's tables with their topics.
     typealias Starter = @Sendable (VerifiedTask, ConnectorSetup, Worker) throws -> Void
 
     private let tasks = Mutex<[String: VerifiedTask]>([:])
@@ -169,7 +172,8 @@ final class VerifiedTasks: Sendable {
 }
 
 extension TableChecks {
-    /// Records a loss in all tables, because the worker does not know the table of a record that it has skipped.
+    /// Records that every captured table may have lost a change event. The worker calls this method after it has
+    /// skipped a record because of `errors.tolerance`, and does not know that record's table.
     func recordSkippedRecord() {
         recordLostEvents(
             in: nil, because: "The task has skipped a record because of errors.tolerance",

@@ -12,8 +12,9 @@ package protocol WorkerServices {
     func publish(_ metrics: [PluginMetric])
     /// Replaces the status warnings that were last set under the key `subject`. Warnings under other keys remain.
     func setWarnings(_ warnings: [String], about subject: String)
-    /// Logs a notice from the task's consumer, such as a recreated topic. If records may have been lost, this method
-    /// also reports the loss in the task's status and metrics (docs/design/connect.md). `role` is "sink" or "source".
+    /// Logs a notice from the task's consumer, for example that a topic was recreated. If records may have been lost,
+    /// this method also reports the loss in the task's status and metrics (docs/design/connect.md). `role` is "sink" or
+    /// "source".
     func report(_ notice: ConsumerNotice, as role: String)
 }
 

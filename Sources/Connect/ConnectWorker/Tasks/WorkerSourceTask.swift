@@ -38,7 +38,8 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
     private var reportedConverters: Set<String> = []
     /// The error that the status shows while the producer is stalled.
     private var stall: ConnectError?
-    /// The state that a capture task shares with its verifications, and the ledger version that the status shows.
+    /// For a capture task, the state that the task shares with the threads that verify its tables. `publishedVersion`
+    /// is the version of the `TableCheckLedger` that the task's status currently shows.
     private var verified: (task: VerifiedTask, publishedVersion: Int?)?
 
     init(_ control: TaskThreadControl, _ services: PluginServices) throws(ConnectError) {

@@ -4,14 +4,15 @@ internal import ConnectVerification
 internal import Model
 internal import Platform
 
-/// The thread that performs the checks that a capture task requests, for as long as the task runs
-/// (docs/design/capture.md).
+/// The background thread that compares captured tables with their topics whenever the capture task requests a
+/// comparison. The thread runs for as long as the task runs (docs/design/capture.md).
 enum BackgroundVerifier {
     private static let pollInterval = Duration.milliseconds(250)
-    /// The topics are listed as often as the offsets are flushed, within these limits.
+    /// The limits of the interval at which the thread checks whether topics have lost records. Within these limits, the
+    /// interval equals the worker's offset flush interval.
     private static let topicListingInterval = (min: Duration.seconds(2), max: Duration.seconds(60))
-    /// The maximum number of tables in one verification. The status shows a result only after the verification has
-    /// compared all its tables.
+    /// The maximum number of tables in one background verification. The limit exists because the status shows no result
+    /// until the verification has compared all its tables.
     private static let tablesMax = 32
 
     static func start(for task: VerifiedTask, setup: ConnectorSetup, worker: Worker) throws {
@@ -34,8 +35,9 @@ enum BackgroundVerifier {
         }.detach()
     }
 
-    /// Requests a check of the tables whose topics have lost records. This is also necessary if the background checks
-    /// are off, because the status shows the result of the last command.
+    /// Finds the topics that have lost records, and requests a new comparison of their tables. This method runs even
+    /// with `verification.mode=off`, because the status then still shows the result of the last
+    /// `martlet connect verify`.
     private static func detectRemovedRecords(of task: VerifiedTask, _ services: PluginServices) {
         let ledger = task.checks.withState { $0.ledger }
         guard ledger.hasTopics else { return }

@@ -13,19 +13,22 @@ internal import Records
 final class SourceScan {
     /// A topic whose tables have been read.
     private struct ScannedTopic {
-        /// The number of the topic's group in `TableComparison`.
+        /// The number under which `TableComparison` compares this topic with its tables.
         let group: Int
-        /// The layout of each table's records. Either all these layouts have a key, or none has a key.
+        /// The record layout of each table that is written to the topic. Either all these tables have a key, or no
+        /// table has a key.
         let layouts: [RecordLayout]
         /// True if the connector writes the events of only one table to the topic.
         var hasOneTable = false
     }
 
-    /// The record keys that a table check could not confirm. A repair compares the rows with these keys again.
+    /// The keys for which a comparison could not confirm that the table and the topic are equal. A repair compares only
+    /// these keys again.
     struct RepairScope {
-        /// The keys that differ or are undecided.
+        /// The keys that differ, or that changed during the table scan and could not be judged.
         var keys = KeyFilter()
-        /// The check's indexes by topic. They exclude most other keys, which therefore need not be decoded.
+        /// By topic, the indexes of encoded records from the preceding comparison. The repair skips the keys that an
+        /// index has found equal, without decoding these keys.
         var indexes: [String: EncodedRowIndex] = [:]
     }
 
@@ -40,11 +43,11 @@ final class SourceScan {
     private let session: VerificationSession
     private let reader: any CapturedTableReader
     private let router: TableRouter
-    /// The keys that a repair compares, or nil to compare all keys. For a repair, the comparison also keeps the encoded
-    /// records as payloads.
+    /// For a scan that is part of a repair, the keys to compare. Such a scan also keeps the encoded records, which the
+    /// repair may have to write. The value is nil for a scan that compares all keys.
     private let repair: RepairScope?
     private var topics: [String: ScannedTopic] = [:]
-    /// By topic, the index with which the check compares table rows and records as bytes, without decoding them.
+    /// For each topic, the index with which this scan compares table rows and records as bytes, without decoding them.
     private(set) var indexes: [String: EncodedRowIndex]
     private var rangesBeforeWindow = TopicScanner.OffsetRanges()
     private var positions: [TopicPartition: Offset] = [:]
@@ -58,8 +61,8 @@ final class SourceScan {
         session.beginComparison()
     }
 
-    /// Returns the layout of the table that a record names, or nil if the record does not show that it belongs to a
-    /// compared table.
+    /// Returns the record layout of the table from which a record originates. Returns nil if the record cannot be
+    /// attributed to one of the compared tables.
     func owner(of record: ConnectRecord) -> RecordLayout? {
         topics[record.topic].flatMap { topic in
             topic.layouts.first { $0.isOwner(of: record, isOnlyTable: topic.hasOneTable) }
@@ -68,7 +71,8 @@ final class SourceScan {
 
     // MARK: Tables
 
-    /// Opens the window and reads the tables. A table that cannot be read does not affect the tables of other topics.
+    /// Records the current end offsets of the topics, and then reads the tables. A table that cannot be read does not
+    /// affect the tables of other topics.
     func readTables(_ tables: [RoutedTable]) throws {
         let tablesByTopic = Dictionary(grouping: tables, by: \.topic)
         rangesBeforeWindow = try session.scanner.offsetRanges(of: tablesByTopic.keys.sorted())
@@ -84,7 +88,8 @@ final class SourceScan {
                     group, because: "\(error)".masking(session.services.secrets))
             }
         }
-        // The records of a table that is created after this query are in the window, so they cause no difference.
+        // A table that is created after this query cannot cause a false difference. Its records follow the end offsets
+        // that were recorded before the scan, so they count as concurrent changes.
         guard try !router.mayMergeTables() else { return }
         for (name, topic) in topics { topics[name]?.hasOneTable = topic.layouts.count == 1 }
     }
@@ -119,7 +124,8 @@ final class SourceScan {
         rangesBeforeWindow.filter { $0.key.topic.text == topic }
     }
 
-    /// Reads the records that precede the window into an index. Returns nil if the records do not allow an index.
+    /// Reads the records that the topic had before the table scan into an `EncodedRowIndex`. Returns nil if the records
+    /// cannot be compared as bytes.
     private func indexRecords(of topic: String, _ sample: Sample) throws -> EncodedRowIndex? {
         let keysMax = indexes.values.reduce(Self.indexedKeysMax) { $0 - $1.keyCount }
         guard keysMax > 0,
@@ -135,7 +141,8 @@ final class SourceScan {
                     do throws(ConnectError) {
                         return try decodeKey(of: ProducerRecord(copying: record))
                     } catch {
-                        // The comparison reports the record when it reads the topic.
+                        // Ignore an undecodable record here. The comparison reports that record later, when it reads
+                        // the topic.
                         guard error.kind == .data else { throw error }
                         return nil
                     }
@@ -150,7 +157,8 @@ final class SourceScan {
         var samples: [Sample] = []
         for table in tables {
             try session.reportProgress("listing the tables")
-            // A repair copies the sample's metadata into delete events, so read the sample after the window has begun.
+            // Read the sample event only after the topics' end offsets were recorded, because a repair copies the
+            // sample's metadata into its delete events.
             let event = try reader.sampleEvent(of: table.name)
             do throws(ConnectError) {
                 let layout = try RecordLayout(
@@ -205,7 +213,8 @@ final class SourceScan {
             guard repair?.keys.mayContain(row.key) != false else { return }
             let payload = repair == nil ? [] : Correction(record, for: event).payload
             try session.comparison.add(row, to: group, payload: payload)
-            // Add the row again in place of the earlier row, because the columns of a duplicate key are not compared.
+            // The earlier row with this key was not added, because the index found it equal. Add this row a second
+            // time, so that the comparison reports the duplicate key. The columns of a duplicate key are not compared.
             if verdict == .duplicatesMatchedRow { try session.comparison.add(row, to: group) }
         }
         // The scan converts rows as the task does, so the comparison cannot detect a value that the conversion loses.
@@ -263,7 +272,8 @@ final class SourceScan {
         return row
     }
 
-    /// Returns false if a record's key shows that a repair does not need the record.
+    /// Returns true if the record's key must be compared. Returns false if this scan is part of a repair and the key is
+    /// not among the keys to repair.
     private func isCompared(_ record: ProducerRecord) throws(ConnectError) -> Bool {
         guard let repair, let key = try decodeKey(of: record) else { return true }
         return repair.keys.mayContain(key)
@@ -311,8 +321,8 @@ final class SourceScan {
         let owner = owner(of: decoded)
         let layout = owner ?? topic.layouts[0]
         guard let effects = layout.effects(of: decoded, isPlaceholder: reader.isPlaceholder) else {
-            // A consumer that applies events by key cannot use an event from before the table had a key. The row
-            // therefore counts as missing until a repair or a change has written the row with its key.
+            // Skip the events from before the table had a key, because a consumer that applies events by key cannot use
+            // them. Such a row counts as missing until a repair or a change writes the row with its key.
             let isOwnOrEmpty = owner != nil || decoded.value.value.isNull
             if !layout.isKeyless, decoded.key.value.isNull, isOwnOrEmpty { return }
             throw ConnectError(
@@ -326,7 +336,8 @@ final class SourceScan {
         for effect in effects {
             if owner == nil, layout.isKeyless { return declare(.foreignRecord, in: topic.group) }
             if let key = effect.key, repair?.keys.mayContain(key) == false { continue }
-            // Only the origin of a write matters, because a deletion by any producer removes the consumer's row.
+            // Check the producer only for records that write a row. A delete record removes the consumer's row no
+            // matter which producer wrote the record.
             if case .write = effect, !isOwn {
                 origin.mayBeForeign = true
                 if layout.isKeyless { declare(.unknownWriter, in: topic.group) }

@@ -33,8 +33,9 @@ final class SourceVerification {
         let ticket = session.task?.checks.withState { $0.ledger.ticket }
         let tables = try router.selectedTables()
         if let checks = session.task?.checks {
-            // Wait for the events of all earlier changes. An old event that arrives after the comparison could
-            // overwrite the latest record of its key, although the status shows the table as verified.
+            // Wait until the task has written the events of all earlier changes. Otherwise an old event could arrive
+            // after the comparison and overwrite the latest record of its key, while the status shows the table as
+            // verified.
             try session.waitUntilStreamed(by: reader)
             try recordTopics(of: tables, in: checks)
         }
@@ -60,10 +61,10 @@ final class SourceVerification {
         }
     }
 
-    /// Repairs the topics that have findings, and updates their results. Returns true if concurrent changes have
-    /// prevented a decision or a correction.
+    /// Repairs the topics that do not match their tables, and updates `results`. Returns true if concurrent changes
+    /// have prevented the repair from judging or correcting some keys.
     ///
-    /// - Parameter scope: The keys that differ or are undecided. An undecided key may turn out to differ.
+    /// - Parameter scope: The keys that differ, and the keys that the comparison could not judge.
     private func repair(
         _ tables: [RoutedTable], scope: SourceScan.RepairScope,
         results: inout [TableComparisonResult],
@@ -123,7 +124,7 @@ final class SourceVerification {
             + "Make the key unique, for example with message.key.columns."
     }
 
-    /// Compares tables with their topics. Returns the results, and the keys that differ or are undecided.
+    /// Compares tables with their topics. Returns the results, and the keys that differ or could not be judged.
     private func compare(_ tables: [RoutedTable]) throws -> (
         [TableComparisonResult], SourceScan.RepairScope
     ) {
@@ -132,7 +133,8 @@ final class SourceVerification {
         try reader.markLogPosition()
         var scope = SourceScan.RepairScope(indexes: scan.indexes)
         if session.task == nil {
-            // A connector that is not running cannot catch up with the database. That matters only if some rows differ.
+            // A connector that is not running cannot catch up with the database. Compare at once, and skip the wait for
+            // the connector if no row differs.
             try scan.readNewRecords()
             let results = try session.compareTablesWithTopics()
             guard results.contains(where: \.hasFindings) else { return (results, scope) }

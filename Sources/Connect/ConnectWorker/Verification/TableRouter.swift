@@ -13,7 +13,8 @@ struct RoutedTable {
 final class TableRouter {
     private let session: VerificationSession
     private let reader: any CapturedTableReader
-    /// True once a transform has changed the topic of a table, or if the topic of a table is unknown.
+    /// True once the connector's transforms have routed a table to a different topic, or if the topic of a table is
+    /// unknown.
     private var hasReroutedTable = false
     private var routedNames: Set<String> = []
 
@@ -38,9 +39,9 @@ final class TableRouter {
         return routed.filter { topics.contains($0.topic) }
     }
 
-    /// Returns true if the transforms may write the events of a table to another topic than the table's own topic. The
-    /// caller must call this method after its table scan, so that the result covers the tables that were created since
-    /// the verification began.
+    /// Returns true if the transforms may route a table's events to a different topic, so that several tables could
+    /// share a topic. Call this method after the table scan, so that the result covers the tables that were created
+    /// since the verification began.
     func mayMergeTables() throws -> Bool {
         guard !session.pipeline.steps.isEmpty else { return false }
         for table in try reader.tables()
@@ -50,7 +51,8 @@ final class TableRouter {
         return try hasReroutedTable || reader.mayHideTables()
     }
 
-    /// Returns the topic of a table. A table that cannot be read keeps its own topic, and the scan reports the error.
+    /// Returns a table with the topic to which the transforms route its events. If the table cannot be read, this
+    /// method returns the table's default topic, and the table scan reports the error later.
     private func route(_ table: CapturedTableDescription) throws -> RoutedTable {
         guard !session.pipeline.steps.isEmpty else {
             return RoutedTable(description: table, topic: table.topic)
@@ -78,7 +80,7 @@ final class TableRouter {
             do {
                 if try step.applies(to: record) { record = try step.apply(to: record) ?? record }
             } catch {
-                // The scan reports that the transform rejects the sample.
+                // Ignore a data error here. The table scan later reports that the transform rejects the sample event.
                 guard error.kind == .data else { throw error }
             }
         }

@@ -10,7 +10,7 @@ internal import Records
 /// the new records of the topics, to confirm that the differences have disappeared.
 struct TopicRepair {
     struct Outcome {
-        /// The comparison of the repaired keys after the repair, with the number of corrected rows.
+        /// The results of comparing the repaired keys again after the repair, including the number of corrected rows.
         var results: [TableComparisonResult] = []
         /// The reason why the repair could not delete some rows from a topic, by topic.
         var obstacles: [String: String] = [:]
@@ -30,7 +30,7 @@ struct TopicRepair {
         (self.session, self.reader, self.router, self.task) = (session, reader, router, task)
     }
 
-    /// Repairs the topics of `tables`, and returns when Kafka has the records.
+    /// Repairs the topics of `tables`. Returns after Kafka has stored all repair records.
     func run(_ tables: [RoutedTable], scope: SourceScan.RepairScope) throws -> Outcome {
         let topics = Set(tables.map { Identifier($0.topic) })
         try session.waitForTask("waiting for another repair") { task.beginRepair(of: topics) }
@@ -76,8 +76,9 @@ struct TopicRepair {
         return outcome
     }
 
-    /// Waits until a consumer can read all records that the topics have now. An exactly-once task has committed the
-    /// corrections at this point, but the brokers write the transaction markers after they have confirmed the commit.
+    /// Waits until a `read_committed` consumer can read all records that the topics have now. The wait is necessary
+    /// after an exactly-once task has committed the repair records, because the coordinator responds to the commit
+    /// before the transaction markers are written.
     private func waitForTransactionMarkers(in topics: [String]) throws {
         let scanner = TopicScanner(session.services, admin: session.scanner.admin)
         scanner.readsOnlyCommitted = false
@@ -89,18 +90,18 @@ struct TopicRepair {
         }
     }
 
-    /// Gives the task the records that delete a row that is only in the topic.
+    /// Queues the records that delete a surplus row from the topic.
     ///
-    /// If the topic has too many copies of a row without a key, this method deletes all copies and then adds the
-    /// table's copies again. The result is then also correct for a consumer that has discarded the duplicates, or that
-    /// applies a delete event to all identical rows.
+    /// If the topic has too many copies of a row without a key, this method deletes all copies and then writes as many
+    /// copies as the table has. The result is then also correct for a consumer that has discarded the duplicates, or
+    /// that applies a delete event to all identical rows.
     private func deleteSurplusRows(
         _ difference: TableComparison.DifferingKey, with records: [ProducerRecord]
     ) throws {
         let (inTable, inTopic) = (difference.inTable, difference.inTopic)
         var row = inTable.count > 0 ? try Correction(payload: inTable.payload) : nil
         try enqueue(Correction(records: records, rowHash: row?.rowHash), times: inTopic.count)
-        // Use the partition of the delete events, so that consumers receive the rows after these events.
+        // Write the rows to the same partition as the delete events, so that consumers receive the deletes first.
         row?.records[0].partition = records[0].partition
         try enqueue(row, times: inTable.count)
     }
@@ -145,7 +146,8 @@ extension RecordHeader {
     }
 }
 
-/// The serialization of a correction with one record, which a comparison keeps as the payload of a row or a record.
+/// The serialization of a `Correction` that has one record. `TableComparison` stores these bytes with each row and
+/// record, so that a repair can write or delete the row later.
 extension Correction {
     /// Creates the correction that writes `record`, which is the encoded form of the snapshot event `event`.
     init(_ record: ProducerRecord, for event: ConnectRecord) {

@@ -72,12 +72,12 @@ final class VerificationSession {
         services.worker.config[WorkerSetting.flushInterval] * 2 + .seconds(60)
     }
 
-    /// Replaces the comparison of a capture connector with an empty comparison.
+    /// Discards the rows and records that were collected so far, and starts a new comparison of tables with topics.
     func beginComparison() {
         comparison = TableComparison(.tableToTopic, makeFile: Self.makeTemporaryFile)
     }
 
-    /// Counts a row or a record, and sleeps if a background check is ahead of its rate.
+    /// Counts a row or a record that was read, and sleeps if a background verification has exceeded its rate limit.
     func countRead() throws(ConnectError) {
         readCount += 1
         guard let rate = options.backgroundRate else { return }
@@ -248,8 +248,8 @@ final class VerificationSession {
     }
 }
 
-/// The pipeline of a capture connector. A verification compares the bytes of headers, because parsing their values is
-/// expensive.
+/// The methods that apply a capture connector's transforms and converters for a verification. Headers stay encoded and
+/// are compared as bytes, because parsing their values is expensive.
 extension VerificationSession: EventPipeline {
     func transform(_ event: ConnectRecord) throws(ConnectError) -> ConnectRecord? {
         do { return try pipeline.transform(event) } catch { throw error.error }

@@ -107,8 +107,8 @@ final class EvidenceCollector: Sendable {
 
     // MARK: Brokers and topics
 
-    /// Returns a cluster snapshot that contains only `topics`, with the details of the brokers that host their replicas
-    /// and the details of the broker `coordinator`.
+    /// Returns a cluster snapshot that contains only `topics`. The snapshot includes the details of the brokers that
+    /// host these topics, and of the broker `coordinator`.
     private func snapshot(of topics: [TopicDescription], coordinator: BrokerID?)
         async throws(ClientError)
         -> (ClusterSnapshot, throttled: Set<Identifier>)

@@ -7,7 +7,7 @@ internal import TextFormats
 /// cluster. It also works against Apache Kafka, but cannot report the causes of rebalances there.
 ///
 /// The explainer samples offsets once a second until everything that was pending at the start has completed, or until
-/// the observation period ends. A healthy, idle subject therefore needs only one sample.
+/// the observation period ends. A healthy, idle topic or group therefore needs only one sample.
 public struct Explainer: Sendable {
     /// The default observation period. It exceeds the five seconds between a consumer's automatic commits.
     public static let defaultObservation = Duration.seconds(7)
@@ -183,7 +183,8 @@ public struct Explainer: Sendable {
                 var topic = await collector.fetchOrRecordMissing(
                     "The partitions of \(name)", { try result.get() })
             else { continue }
-            // A topic that the members consume may have new partitions that the group has not taken yet.
+            // Keep all partitions of a topic that is assigned to members, because the topic may have new partitions
+            // that are not assigned yet. For any other topic, keep only the partitions that the group knows.
             if !assignedTopics.contains(name) {
                 topic.partitions.removeAll {
                     !partitions.contains(TopicPartition(name, $0.partition))

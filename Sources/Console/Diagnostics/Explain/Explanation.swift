@@ -62,7 +62,8 @@ public struct Explanation: Sendable {
             return "\(subject) shows no problem, but some evidence is missing."
         }
         let first = findings.first { $0.severity > .note && Self.state(of: $0) == state }
-        // If an error of the cluster can explain an application's lack of progress, that error is the cause.
+        // If the first finding is a lack of progress that the cluster may have caused, name the cluster's error as the
+        // cause instead.
         let cause =
             first?.isAttributedToCluster == true ? findings.first { $0.severity == .error } : first
         return "\(subject) is \(state.rawValue)." + (cause.map { " " + $0.problem } ?? "")
@@ -85,7 +86,8 @@ public struct Explanation: Sendable {
         if finding.reportsMissingObservation { return .unverified }
         if finding.isOf(.stalledFollower) { return .lagging }
         guard let check = ProgressCheck(rawValue: finding.check) else {
-            // An error without an examined partition concerns a broker or the quorum, so it only degrades the state.
+            // An error that names no partition concerns a broker or the quorum. Such an error results in `degraded`
+            // instead of `unavailable`.
             return finding.severity == .error && !finding.partitions.isEmpty
                 ? .unavailable : .degraded
         }

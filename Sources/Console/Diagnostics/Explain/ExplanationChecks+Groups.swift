@@ -11,8 +11,8 @@ extension ExplanationChecks {
         .rebalancing, .frequentRebalances, .noMembers, .groupLag, .slowMember,
     ]
 
-    /// Returns the findings about a group's progress. While an error of the cluster affects the group, the findings do
-    /// not advise changing or restarting the application.
+    /// Returns the findings about a group's progress. If a cluster error affects the group, the remedies do not advise
+    /// changing or restarting the application.
     static func groupFindings(_ evidence: ExplanationEvidence, group id: Identifier)
         -> [HealthFinding]
     {
@@ -40,8 +40,8 @@ extension ExplanationChecks {
             + history
     }
 
-    /// Reports the examined partitions that have records, but neither a member nor a committed offset. Such partitions
-    /// were usually added to the topic after the members last fetched its metadata.
+    /// Reports the partitions that have records, but that are not assigned to a member and have no committed offset.
+    /// Such partitions were usually added to the topic after the members last fetched its metadata.
     private static func unreadPartitionFindings(
         _ evidence: ExplanationEvidence, _ group: GroupSample
     ) -> [HealthFinding] {

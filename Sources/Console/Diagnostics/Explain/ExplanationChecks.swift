@@ -18,8 +18,8 @@ enum ExplanationChecks {
             + openTransactionFindings(evidence)
     }
 
-    /// Returns the findings of the health model that can affect the examined partitions or the writes of the group's
-    /// coordinator.
+    /// Returns the cluster's health findings that can affect the examined partitions, or the writes of the group
+    /// coordinator to `__consumer_offsets`.
     static func clusterFindings(_ evidence: ExplanationEvidence) -> [HealthFinding] {
         let observed = evidence.snapshot.observations
         var examined = Set(evidence.partitions.map(\.id))
@@ -159,7 +159,8 @@ enum ExplanationChecks {
             evidence:
                 "\(details); \(producer) is in state \(transaction.state)\(age), with a timeout of "
                 + transaction.timeout.rounded,
-            // The application has already ended a transaction in the state PrepareCommit or PrepareAbort.
+            // If the state is PrepareCommit or PrepareAbort, the application has already ended the transaction, and
+            // only the coordinator has work left.
             remedies: transaction.state.hasPrefix("Prepare")
                 ? [.letCoordinatorFinish]
                 : [.letApplicationCommit(within: remaining), .terminateTransaction(transaction.id)])

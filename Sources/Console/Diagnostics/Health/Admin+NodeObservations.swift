@@ -7,7 +7,8 @@ internal import Wire
 internal import WireMessages
 
 extension Admin {
-    /// Returns a broker's observations of itself. For Apache Kafka, the result contains only the log directories.
+    /// Requests the health data that a broker reports about itself. For a broker that runs Apache Kafka, the result
+    /// contains only the log directories.
     package func observeNode(_ id: BrokerID) async throws(ClientError) -> NodeObservations {
         let query = LogDirsQuery(tag: NodeObservations.tag, subjects: [])
         // A new leader of a tiered partition starts to load the remote log metadata when it receives the first request,
@@ -25,8 +26,8 @@ extension Admin {
         return node
     }
 
-    /// Returns the observations of dedicated controllers, which `broker` requests and relays. Returns nil if the broker
-    /// runs Apache Kafka.
+    /// Requests the health data of dedicated controllers through `broker`, which relays the request. Returns nil if the
+    /// broker runs Apache Kafka.
     ///
     /// - Parameter ids: The controllers, or an empty array for every dedicated controller that the broker knows.
     func observeControllers(_ ids: [BrokerID], through broker: BrokerID) async throws(ClientError)
@@ -49,7 +50,8 @@ extension Admin {
             }
             return observed
         }
-        // The response with all replicas is large, so request it only if a health check needs the size of the logs.
+        // A DescribeLogDirs response with all replicas is large, so request it only if a health check needs the log
+        // sizes.
         guard node.directories.contains(where: \.needsLogSize) else { return node }
         for replica in try await describeLogDirectories(of: id).flatMap(\.replicas) {
             let (sum, overflow) = node.logBytes.addingReportingOverflow(max(0, replica.size))

@@ -6,7 +6,8 @@ internal import TextFormats
 /// One broker's report of the tiered partitions that it leads.
 package struct BrokerTieredPartitions: Sendable {
     package let broker: BrokerID
-    /// The partitions. A broker that runs Apache Kafka reports no partitions.
+    /// The status of the broker's tiered partitions, or the error of the query. A broker that runs Apache Kafka reports
+    /// no partitions.
     package let result: Result<[TieredPartitionStatus], ClientError>
 
     /// Queries the brokers concurrently, and returns their reports in the order of their IDs.
@@ -18,7 +19,8 @@ package struct BrokerTieredPartitions: Sendable {
         let query = LogDirsQuery.partitions(of: topics)
         return await concurrently(Set(brokers).subtracting([.none]).sorted()) {
             broker throws(ClientError) -> [TieredPartitionStatus] in
-            // A new leader starts to load its metadata when it receives the first request.
+            // Repeat the query while a partition is loading. A new leader starts to load the remote log metadata only
+            // when it receives the first request.
             let json = try await query.send(to: .node(broker), using: admin) { json in
                 !(json.array ?? []).contains { TieredPartitionStatus($0)?.isLoading == true }
             }
@@ -47,9 +49,8 @@ extension [BrokerTieredPartitions] {
 }
 
 extension Admin {
-    /// Returns true if the cluster has the topic `__remote_log_metadata`. In such a cluster, a topic that has lost its
-    /// configs can have remote records although the topic does not enable tiered storage
-    /// (docs/design/tiered-storage.md).
+    /// Returns true if the cluster has the topic `__remote_log_metadata`. In such a cluster, any topic may have records
+    /// in remote storage, because a topic can lose its config `remote.storage.enable` (docs/design/tiered-storage.md).
     package func hasRemoteLogMetadataTopic() async throws(ClientError) -> Bool {
         try await describeTopics([.remoteLogMetadataTopic]).contains { $0.1.value != nil }
     }

@@ -4,8 +4,9 @@ internal import Model
 internal import WireMessages
 
 extension ClientError {
-    /// True if no response arrived in time, so that the error shows nothing about the server (docs/design/health.md).
-    /// The deadline of a command cancels the requests that are in flight.
+    /// True if no response arrived in time. Such an error does not show whether the server has failed
+    /// (docs/design/health.md). A cancellation counts as a timeout, because a command cancels its requests at its
+    /// deadline.
     package var isTimeout: Bool {
         switch self {
         case .unresponsive, .timedOut, .cancelled, .rejected(.requestTimedOut, _): true

@@ -4,14 +4,15 @@ package import Model
 internal import Platform
 internal import WireMessages
 
-/// The collector of all observations that the health model examines. `status`, `doctor`, `explain` and the console all
-/// use this collector. If a request for the topics, the quorum or a node's observations fails, the snapshot contains
-/// the error, and the model reports the missing observation.
+/// The collector of the cluster state that the health checks examine. `martlet status`, `martlet doctor`,
+/// `martlet explain` and the web console all use this collector. If a request for the topics, the quorum or a node's
+/// health data fails, the snapshot contains the error, and the health checks report the missing data.
 ///
-/// The inspector skips the brokers and the quorum that the probe has found unavailable, so that it does not wait for
-/// further timeouts during an outage.
+/// The inspector skips the brokers and the quorum if `ClusterProbe` has found them unavailable, so that the inspector
+/// does not wait for further timeouts during an outage.
 package struct ClusterInspector: Sendable {
-    /// The time for a whole inspection, unless the user has chosen a timeout. The console's pages wait for 30 s.
+    /// The time limit for collecting the whole cluster state, unless the user has chosen a timeout. The limit is below
+    /// the 30 s for which the web console's pages wait.
     package static let defaultTimeout = Duration.seconds(25)
     private static let responseTimeout = Duration.seconds(5)
     /// The timeout for a fenced broker, which is expected not to respond.
@@ -87,7 +88,7 @@ package struct ClusterInspector: Sendable {
         var replicaSettings: Result<[String: Int], ClientError>?
     }
 
-    /// Adds the observations and the settings of these brokers.
+    /// Requests the health data and the settings of the brokers `ids`, and adds the results to `snapshot`.
     func addBrokers(_ ids: Set<BrokerID>, to snapshot: inout ClusterSnapshot) async {
         let probed = snapshot
         let results = await concurrently(probed.cluster.nodes.filter { ids.contains($0.id) }) {
@@ -112,7 +113,8 @@ package struct ClusterInspector: Sendable {
         -> BrokerDetails
     {
         var details = BrokerDetails(reachability: snapshot.reachability[node.id] ?? .notProbed)
-        // A health report proves a broker's identity. A broker without a report needs a further request.
+        // Verify that the server at the broker's address really is this broker. A health report already contains the
+        // broker's ID, so only a broker without a report needs a further request.
         if [.reachable, .notProbed].contains(details.reachability),
             snapshot.healthReport(of: node.id) == nil
         {
@@ -135,7 +137,8 @@ package struct ClusterInspector: Sendable {
         return details
     }
 
-    /// Checks whether a fenced broker is running. The observations of a running broker may show why it is fenced.
+    /// Checks whether a fenced broker is running. If so, also requests the broker's health data, which may show why the
+    /// broker is fenced.
     private func details(ofFenced node: NodeDescription, in snapshot: ClusterSnapshot) async
         -> BrokerDetails
     {
@@ -181,8 +184,8 @@ package struct ClusterInspector: Sendable {
         }
     }
 
-    /// Returns an Apache Kafka broker's configs whose value is a number of replicas. The result omits a config that the
-    /// broker's version lacks.
+    /// Returns the configs of an Apache Kafka broker that hold a replica count, such as `default.replication.factor`.
+    /// The result omits a config that the broker's version lacks.
     private static func replicaSettings(of broker: BrokerID, _ admin: Admin) async
         -> Result<[String: Int], ClientError>
     {
@@ -199,8 +202,8 @@ package struct ClusterInspector: Sendable {
 
     // MARK: Controllers
 
-    /// Requests the observations of the dedicated controllers through a broker. If the quorum is lost, the voters are
-    /// unknown, and the broker chooses the controllers.
+    /// Requests the health data of the dedicated controllers through a broker. If the quorum is lost, the voters are
+    /// unknown, so the broker queries every dedicated controller that it knows.
     private func observeControllers(of snapshot: ClusterSnapshot) async -> [BrokerID: NodeResponse]
     {
         let ids = snapshot.observations.dedicatedControllers
@@ -208,7 +211,8 @@ package struct ClusterInspector: Sendable {
         func all(_ response: NodeResponse) -> [BrokerID: NodeResponse] {
             Dictionary(ids.map { ($0, response) }) { $1 }
         }
-        // A server that has returned a health report runs Martlet, even if its advertised address is wrong.
+        // Only a Martlet broker can relay the request. A server that has returned a health report runs Martlet. Use the
+        // address at which that server responded, because its advertised address may be wrong.
         let relays = snapshot.views.compactMap { view in
             view.cluster.healthReport.map { (id: $0.brokerID, address: view.address) }
         }.filter { snapshot.healthReport(of: $0.id) != nil }
@@ -254,9 +258,10 @@ package struct ClusterInspector: Sendable {
     }
 
     /// Adds the target replicas of ongoing reassignments to the snapshot. This method sends a request only if some
-    /// replica is out of sync. If the request fails, the model reports the target replicas as lagging.
+    /// replica is out of sync. If the request fails, the health checks report the target replicas as lagging.
     func addReassignments(to snapshot: inout ClusterSnapshot) async {
-        // A broker forwards the request to the controller, so the request fails if DescribeQuorum has failed.
+        // Skip ListPartitionReassignments if DescribeQuorum has failed. Brokers forward both requests to the
+        // controller, so this request would fail too.
         guard let source = snapshot.source, !snapshot.isQuorumLost,
             snapshot.quorum.error?.isTimeout != true,
             snapshot.partitions.contains(where: { $1.inSyncReplicas.count < $1.replicas.count })

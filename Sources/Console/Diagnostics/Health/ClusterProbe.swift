@@ -31,7 +31,7 @@ package actor ClusterProbe {
     private enum ProbeResponse: Sendable {
         case cluster(ServerAddress, Result<ClusterDescription, ClientError>)
         case quorum(ServerAddress, Result<QuorumDescription, ClientError>)
-        /// The time for the responses to DescribeCluster has ended.
+        /// The time limit for the DescribeCluster responses of this probe round has expired.
         case overdue
     }
 
@@ -39,7 +39,8 @@ package actor ClusterProbe {
     package static let defaultTimeout = Duration.seconds(10)
     /// The timeout of DescribeQuorum for a broker that already reports that it has no contact with the controller.
     private static let staleBrokerTimeout = Duration.seconds(1)
-    /// If a round lasts longer than this duration, its first responses may be outdated.
+    /// The maximum age of a DescribeCluster response that still counts as current. If a probe round lasts longer, its
+    /// first responses may be outdated.
     private static let responseAgeMax = Duration.seconds(1)
     /// How long a cluster failure must last before the tool reports it. A normal failover completes within this time.
     package static let confirmationTime = Duration.seconds(2)
@@ -70,8 +71,8 @@ package actor ClusterProbe {
         self.topics = topics
     }
 
-    /// Probes repeatedly until the cluster is healthy or a failure has lasted for `confirmationTime`. If requests time
-    /// out, this method starts further rounds for two thirds of the `operationTimeout`.
+    /// Probes the cluster repeatedly, until the cluster is healthy or a failure has lasted for `confirmationTime`. If
+    /// requests time out, this method keeps probing for up to two thirds of `operationTimeout` instead.
     package func probeUntilConfirmed() async -> Outcome {
         let start = SystemClock.monotonic()
         var outcome = await run(awaitsAllServers: true)
@@ -85,7 +86,7 @@ package actor ClusterProbe {
             }
             do { try await Task.sleep(for: Self.confirmationInterval) } catch { return outcome }
             let next = await run(awaitsAllServers: true)
-            // A cancelled round lacks responses that the previous round has received.
+            // If the task was cancelled, the latest probe round is incomplete, so return the previous round's outcome.
             guard !Task.isCancelled else { return outcome }
             outcome = next
         }
@@ -228,7 +229,8 @@ package actor ClusterProbe {
                     round.quorums[address] = result
                     outstanding.remove(address)
                 case .overdue:
-                    // If the task was cancelled, the requests fail with their own error.
+                    // Record a timeout for each server that has not responded. If the task was cancelled, the requests
+                    // report their own cancellation errors instead.
                     for address in outstanding
                     where round.clusters[address] == nil && !Task.isCancelled {
                         round.clusters[address] = .failure(

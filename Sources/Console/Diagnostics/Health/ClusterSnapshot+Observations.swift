@@ -3,7 +3,8 @@ package import Health
 internal import Model
 internal import WireMessages
 
-/// The translation of the client's descriptions into the input of the health model. The translation runs no checks.
+/// The conversion of the admin client's responses into `ClusterObservations`, which the health checks examine. The
+/// conversion itself runs no checks.
 extension ClusterSnapshot {
     package var observations: ClusterObservations {
         var observed = ClusterObservations(clusterID: cluster.clusterID, now: now)

@@ -11,7 +11,8 @@ struct ServerResponses: Sendable {
     var quorum: QuorumDescription?
 }
 
-/// The responses that describe a running cluster. `observations` turns them into the input of the health model.
+/// The responses from the servers of a running cluster. `observations` converts the responses into the input of the
+/// health checks.
 package struct ClusterSnapshot: Sendable {
     package struct Topic: Sendable {
         package let description: TopicDescription
@@ -42,7 +43,7 @@ package struct ClusterSnapshot: Sendable {
     package var topicsFailure: ClientError?
     /// The replicas that ongoing reassignments are adding.
     package var addingReplicas: [TopicPartition: Set<BrokerID>] = [:]
-    /// The responses to the requests for each node's observations of itself.
+    /// For each node, the response to the request for that node's health data.
     package var nodes: [BrokerID: NodeResponse] = [:]
     /// For each broker, the configs whose value is a replica count, such as a replication factor.
     var replicaSettings: [BrokerID: Result<[String: Int], ClientError>] = [:]

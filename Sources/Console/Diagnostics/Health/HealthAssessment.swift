@@ -1,8 +1,8 @@
 internal import ClientRuntime
 package import Health
 
-/// The findings of one probe round that can block a tool's command, divided into suspected failures and failures that
-/// the controller has confirmed.
+/// The health findings of one probe round that can block a tool's command. The findings are divided into suspected
+/// failures and failures that the controller has confirmed.
 package struct HealthAssessment: Sendable {
     /// Failures that the probe inferred from connection errors and timeouts. A normal failover briefly causes the same
     /// errors, so a tool reports these failures only if they persist.
@@ -30,7 +30,8 @@ extension HealthAssessment {
             let problems = HealthReport(snapshot.observations).problems
             isQuorumLost = snapshot.isQuorumLost
             guard !isQuorumLost else {
-                // This finding already names the unavailable nodes, and the metadata of the partitions is stale.
+                // Report only the lost quorum. That finding already names the unavailable nodes, and the partition
+                // metadata is stale without a controller.
                 suspected = problems.filter { $0.isOf(.quorumMajority) }
                 return
             }

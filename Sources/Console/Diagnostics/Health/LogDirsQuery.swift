@@ -5,9 +5,9 @@ internal import TextFormats
 internal import Wire
 internal import WireMessages
 
-/// A request for a node's observations or for the state of tiered storage, which is sent in a private tagged field of
-/// DescribeLogDirs (docs/design/tiered-storage.md and docs/design/health.md). The broker responds with JSON in the same
-/// field.
+/// A query for a node's health data or for the state of tiered storage (docs/design/health.md and
+/// docs/design/tiered-storage.md). The query travels in a Martlet-specific tagged field of a DescribeLogDirs request.
+/// The broker responds with JSON in the same tagged field.
 struct LogDirsQuery: Sendable {
     private static let responseTimeout = Duration.seconds(3)
     /// The maximum number of requests, and the delay between them, while the broker loads metadata.

@@ -117,8 +117,10 @@ package struct ProbeRound: Sendable {
         return snapshot
     }
 
-    /// Returns the result of DescribeQuorum. A controller that is not active rejects the request. If that controller
-    /// knows an active controller and another request has timed out, the timeout is the result.
+    /// Returns the result of DescribeQuorum for `source`.
+    ///
+    /// A standby controller rejects DescribeQuorum. If that controller knows an active controller and a request to
+    /// another server has timed out, this method returns the timeout instead of the rejection.
     private func quorumResult(of source: (address: ServerAddress, cluster: ClusterDescription))
         -> Result<QuorumDescription, ClientError>
     {

@@ -6,24 +6,28 @@ internal import Model
 struct ProbeTimeouts: Hashable, Sendable {
     private static let responseMin = Duration.milliseconds(2_500)
     private static let responseMax = Duration.seconds(30)
-    /// A round that is shorter than this duration, and in which no request has timed out, resets the timeouts.
+    /// If a probe round ends within this time and no request has timed out, the timeouts return to their minimum.
     private static let fastRoundMax = Duration.seconds(1)
 
-    /// How long a round waits for the other servers after the first server has responded. This time includes their
-    /// connection setup and authentication.
+    /// How long a probe round waits for the other servers after the first server has responded. This time includes
+    /// their connection setup and authentication.
     private(set) var response = Self.responseMin
 
     /// The timeout of DescribeQuorum, which the probe sends on an open connection.
     var quorum: Duration { response * 3 / 5 }
-    /// The timeout of the second DescribeQuorum request of a round.
+    /// The timeout for the retry of DescribeQuorum within one probe round.
     var quorumRetry: Duration { response * 2 / 5 }
 
-    /// Records how long the fastest server took to respond. The other servers may take twice as long.
+    /// Raises the response timeout to at least twice the time that the fastest server took to respond, up to
+    /// `responseMax`.
     mutating func firstResponseArrived(after elapsed: Duration) {
         response = min(max(response, elapsed * 2), Self.responseMax)
     }
 
-    /// - Parameter hasTimeouts: True if timeouts have left the state of a broker or of the quorum unverified.
+    /// Adapts the response timeout after a probe round. The timeout doubles after a round with timeouts, and returns to
+    /// its minimum after a fast round.
+    ///
+    /// - Parameter hasTimeouts: True if the state of a broker or of the quorum is unknown because a request timed out.
     mutating func roundEnded(after elapsed: Duration, hasTimeouts: Bool) {
         if hasTimeouts {
             response = min(response * 2, Self.responseMax)

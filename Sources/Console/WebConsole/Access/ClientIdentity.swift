@@ -10,9 +10,10 @@ internal import Telemetry
 final class ClientIdentity: Sendable {
     let view: ClusterView
     let registry: RegistryConnection?
-    /// The cached observations for the health model, which the overview and the topic pages poll.
+    /// The cached cluster state for the health checks. The overview page and the topic pages poll this value.
     let health: CachedValue<ClusterProbe.Outcome>
-    /// The cached observations that also include the record timestamps, as `martlet doctor` collects them.
+    /// The cached cluster state as `martlet doctor` collects it, which also includes each partition's largest
+    /// timestamp.
     let doctor: CachedValue<ClusterProbe.Outcome>
 
     init(_ configuration: ClientConfiguration, runtime: ClientRuntime, _ settings: ConsoleSettings)
@@ -33,7 +34,7 @@ final class ClientIdentity: Sendable {
                 credentials?.httpAuthorization
             }
         }
-        // The inspection lists all partitions, so its result is reused for longer on a large cluster.
+        // Collecting the cluster state lists all partitions, so the result is cached for longer on a large cluster.
         health = CachedValue(
             maxAge: .seconds(2),
             isCurrent: { outcome, time in SystemClock.monotonic() - time < outcome.extraDelay * 10 }

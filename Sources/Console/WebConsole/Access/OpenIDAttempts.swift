@@ -5,13 +5,14 @@ internal import Model
 /// The rules that tie the response of an OpenID Connect provider to the browser that started the login. The type
 /// performs no I/O.
 ///
-/// A started login has no entry on the server, so anonymous clients cannot displace the logins of other users. The
-/// browser keeps a ticket in a cookie, and the login's secrets are derived from that ticket and the console's key.
+/// The console stores nothing for a login in progress, so anonymous clients cannot evict the logins of other users.
+/// Instead, the browser keeps a random value (the *ticket*) in a cookie, and the login's secrets are derived from that
+/// ticket and the console's key.
 struct OpenIDAttempts {
     /// The time that a user has to log in at the provider.
     static let lifetime = Duration.minutes(10)
-    /// The number of completed logins that are remembered. A replay of an older login relies on the provider, which
-    /// must accept each code only once (RFC 6749 §4.1.2).
+    /// The number of completed logins that the console remembers in order to reject replays. For an older login, the
+    /// console relies on the provider, which must accept each authorization code only once (RFC 6749 §4.1.2).
     static let completedMax = 1_024
 
     /// The secrets of one login.
@@ -26,7 +27,7 @@ struct OpenIDAttempts {
     }
 
     private let key: SharedBytes
-    /// The states of the completed logins, oldest first.
+    /// The OAuth `state` parameters of the completed logins, oldest first.
     private var completed: [String] = []
 
     init(key: String) { self.key = SharedBytes(utf8: key) }
@@ -36,9 +37,10 @@ struct OpenIDAttempts {
         try attempt(ticket: "\(now.rawValue + Self.lifetime.inMilliseconds).\(random)")
     }
 
-    /// Returns the login to which the provider has responded with `state`.
+    /// Returns the login attempt that the provider's response with the OAuth parameter `state` belongs to.
     ///
-    /// - Throws: `login_failed` unless the browser with this ticket started that login and may still complete it.
+    /// - Throws: `login_failed` unless the browser whose cookie contains `ticket` started that login, and the login has
+    ///   neither expired nor been completed.
     func resume(ticket: String?, state: String, now: Timestamp) throws -> Attempt {
         let attempt = try attempt(ticket: ticket ?? "")
         guard SharedBytes(utf8: state).constantTimeEquals(SharedBytes(utf8: attempt.state)),

@@ -12,8 +12,9 @@ internal import TextFormats
 /// A method throws `login_failed` if the provider has rejected the request or sent invalid tokens, and `unavailable` if
 /// a later request may succeed.
 actor OpenIDClient {
-    /// The maximum number of concurrent code exchanges. Anonymous clients can cause exchanges, so the exchanges may use
-    /// only half of the HTTP client's threads and cannot delay the refreshes.
+    /// The maximum number of concurrent exchanges of an authorization code for tokens. Anonymous clients can trigger
+    /// these exchanges. The limit is half of the HTTP client's threads, so that the exchanges cannot delay token
+    /// refreshes.
     private static let exchangesMax = 8
     private static let requestTimeout = Duration.seconds(8)
     /// The time for which the discovery document is reused. The time is short, so that the login page reports a
@@ -45,7 +46,8 @@ actor OpenIDClient {
         }
     }
 
-    /// Starts a login. Returns the provider's login page, and the ticket that the browser must keep in a cookie.
+    /// Starts a login. Returns the URL of the provider's login page, and a value (`ticket`) that the browser must keep
+    /// in a cookie until the login completes.
     func begin() async throws -> (url: String, ticket: String) {
         let endpoints = try await discovery.value().get()
         let attempt = try attempts.begin(
@@ -58,7 +60,8 @@ actor OpenIDClient {
         func parameter(_ name: String) throws(APIError) -> String? {
             try response.optionalText(name, bytesMax: Self.parameterBytesMax)
         }
-        // Check the state first, because any site can send a browser to the console with other parameters.
+        // Check the OAuth `state` parameter first, because any site can redirect a browser to the console with forged
+        // parameters.
         let attempt = try attempts.resume(
             ticket: ticket, state: try parameter("state") ?? "", now: SystemClock.wall())
         guard try parameter("iss") ?? settings.issuer == settings.issuer else {

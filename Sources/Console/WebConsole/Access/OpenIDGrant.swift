@@ -3,7 +3,8 @@ internal import SASL
 internal import Synchronization
 
 /// The current tokens of one session that was started with OpenID Connect. The session's Kafka clients read the access
-/// token whenever they authenticate, so a refresh keeps their connections and their cached data.
+/// token whenever they authenticate, so a token refresh needs no new clients, and their connections and cached data
+/// remain.
 struct OpenIDGrant: Sendable {
     private final class Storage: Sendable {
         let tokens: Mutex<OpenIDTokens>
@@ -25,7 +26,7 @@ struct OpenIDGrant: Sendable {
         source = BearerTokenSource { storage.tokens.withLock { $0.accessToken } }
     }
 
-    /// Replaces the tokens, unless the provider has issued no refresh token.
+    /// Obtains new tokens from the provider. Does nothing if the provider has issued no refresh token.
     ///
     /// - Throws: `login_failed` if the provider has revoked the grant, or has issued a token for another user.
     func refresh() async throws {

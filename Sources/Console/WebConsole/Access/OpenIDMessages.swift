@@ -26,7 +26,7 @@ struct OpenIDEndpoints: Sendable {
                 "The identity provider's issuer is \"\(issuer.prefix(200))\". Correct console.oidc.issuer.url."
             )
         }
-        // A provider with HTTPS must not direct secrets to an unencrypted endpoint.
+        // If the issuer uses HTTPS, require HTTPS for all its endpoints, so that no secret is sent unencrypted.
         let schemes =
             settings.issuer.hasPrefix("https://") ? ["https://"] : ["https://", "http://"]
         func endpoint(_ name: String) throws(APIError) -> String {
@@ -92,8 +92,8 @@ struct OpenIDEndpoints: Sendable {
 /// The tokens that a provider has issued for one user (OpenID Connect Core §3.1.3.3). The tokens never leave the
 /// console, except for the access token, which the console presents to the cluster.
 struct OpenIDTokens: Sendable {
-    /// The range of the pause between two refreshes. The upper bound limits the time for which a session outlives its
-    /// revocation at the provider.
+    /// The minimum and maximum time between two token refreshes. The maximum limits how long a session stays valid
+    /// after the provider has revoked the user's grant.
     static let refreshPause = Duration.seconds(1)...Duration.minutes(5)
 
     let accessToken: String

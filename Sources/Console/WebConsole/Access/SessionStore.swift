@@ -81,8 +81,9 @@ actor SessionStore {
         _ login: LoginRequest, to base: ClientConfiguration, attempt: LoginThrottle.Attempt
     ) async throws -> NewSession {
         guard loginCount < Self.concurrentLoginsMax else { throw APIError.tooManyLogins }
-        // The provider has already authenticated a grant. Behind a proxy, all browsers share one address, so the failed
-        // logins of any visitor would otherwise prevent single sign-on.
+        // Do not throttle a login with OpenID Connect, because the provider has already authenticated the user. Behind
+        // a proxy, all browsers share one address, so the failed logins of any visitor would otherwise block single
+        // sign-on.
         let counters = login.grant == nil ? throttle.counters(for: attempt) : []
         if let wait = throttle.begin(counters, now: SystemClock.monotonic()) {
             throw APIError(rejection: .tooManyFailedLogins(retryAfter: wait))

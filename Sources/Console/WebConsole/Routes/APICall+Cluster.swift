@@ -182,7 +182,8 @@ extension APICall {
         ])
     }
 
-    /// Returns the verdict and the problems of `martlet status`, and the partitions whose records are affected.
+    /// Returns the overall health and the problems that `martlet status` reports. The result also lists the partitions
+    /// that have lost, missing, corrupt or set-aside records.
     func describeStatus() async throws -> JSONValue {
         let findings = try Self.findings(of: try await identity.health.value())
         let problems = findings.filter { $0.severity > .note }

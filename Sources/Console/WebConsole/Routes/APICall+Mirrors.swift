@@ -3,7 +3,7 @@ internal import Diagnostics
 internal import Model
 internal import TextFormats
 
-/// The API route for the cluster mirrors. It shows the same observations as `martlet status`.
+/// The API route that lists the cluster mirrors. The route returns the same data as `martlet status` shows.
 extension APICall {
     func listMirrors() async throws -> JSONValue {
         let outcome = try await identity.health.value()
@@ -12,7 +12,8 @@ extension APICall {
             throw APIError(.unavailable, "No broker responds.")
         }
         let observed = snapshot.observations
-        // Without the observations of any broker, an empty list would suggest that the cluster has no mirror.
+        // Fail if no broker has returned its health data. An empty list would wrongly suggest that the cluster has no
+        // mirror.
         guard observed.observedNodes.contains(where: \.isBroker) else {
             try requireClusterPermission(.describe, in: try await view.topology.value())
             throw APIError(.unavailable, "No broker has described the mirrors.")

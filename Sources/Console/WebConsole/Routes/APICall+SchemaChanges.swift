@@ -43,7 +43,8 @@ extension APICall {
     func setSchemaCompatibility() async throws {
         let subject = try await visibleSubject(in: parameters)
         let level = try parameters.text("compatibility")
-        // The Write permission is not enough, because the level restricts the schemas that producers may register.
+        // The Write permission is not enough, because the compatibility level restricts the schemas that producers may
+        // register.
         try await requirePermission(.alterConfigs, named: "AlterConfigs", on: subject)
         _ = try await configuredRegistry().call { client throws(RegistryClientError) in
             try client.request("PUT", ["config", subject], body: object(["compatibility": level]))

@@ -1,8 +1,8 @@
 internal import Diagnostics
 
 extension Remedy {
-    /// The console's wording of the remedies that refer to an option of the tool that prints them. A user of the
-    /// console runs no such tool.
+    /// Replacement texts for the remedies that mention a command-line option of the tool that prints them. The web
+    /// console shows these texts instead, because its users do not run that tool.
     private static let consoleActions: [Remedy: String] = [
         .resumeFrozenServers:
             "resume or restart the processes of the brokers, and read their logs",

@@ -36,7 +36,8 @@ public struct ConsoleSettings: Sendable {
     public var schemaRegistryURL: String?
     /// The URL of the `--http-listener` of `martlet backup run`.
     public var backupURL: String?
-    /// The provider at which users can log in, or nil.
+    /// The settings of the OpenID Connect provider at which users can log in, or nil if single sign-on is not
+    /// configured.
     public var openID: OpenIDSettings?
     /// The time without a request after which a session ends.
     public var sessionTimeout = Duration.minutes(30)
@@ -67,8 +68,8 @@ public struct ConsoleSettings: Sendable {
             "\(tls == nil ? "http" : "https")://\(HostAndPort(host: isWildcard ? "localhost" : boundHost, port: port))"
     }
 
-    /// Returns the way in which the console connects to the cluster. A console that has a provider never admits
-    /// visitors without a login.
+    /// Returns how the console authenticates to the cluster. If an OpenID Connect provider is configured, the console
+    /// never admits visitors without a login.
     func access() async -> ClusterAccess {
         let access = await cluster()
         guard openID != nil, case .shared = access else { return access }

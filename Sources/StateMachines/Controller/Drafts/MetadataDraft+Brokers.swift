@@ -129,8 +129,9 @@ extension MetadataDraft {
 }
 
 extension BrokerRegistration {
-    /// Returns whether the directory of the broker's replica is missing from its registration. An offline directory is
-    /// not missing, because it may return with its data (docs/design/storage.md).
+    /// Returns true if this broker's registration lacks the log directory that holds its replica of `partition`. An
+    /// offline directory does not count as missing, because the directory may return with its data
+    /// (docs/design/storage.md).
     func lacksDirectory(of partition: PartitionImage) -> Bool {
         guard let directory = partition.directory(on: id) else { return false }
         guard directory != .unassigned, directory != .migrating else { return false }

@@ -2,7 +2,8 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// The records that store the state of deleted topics (`DeletedTopic`) and of cluster mirrors (`ClusterMirror`).
+/// The methods that append the config records which store the state of deleted topics (`DeletedTopic`) and of cluster
+/// mirrors (`ClusterMirror`).
 extension MetadataDraft {
     /// Sets one config in the state of a deleted topic or a cluster mirror, or removes the config if `value` is nil.
     /// Appends no record if the config already has that value.
@@ -16,7 +17,8 @@ extension MetadataDraft {
         setState(key, toParts: parts, in: ConfigResource(deletedTopic: topic))
     }
 
-    /// Stores the `configValues()` of a message in the state of a deleted topic or a cluster mirror.
+    /// Stores a serialized message in the state of a deleted topic or a cluster mirror. The parts of the message go
+    /// into the configs `<key>.0`, `<key>.1` and so on. Leftover parts of an earlier message are removed.
     mutating func setState(_ key: String, toParts parts: [String], in resource: ConfigResource) {
         var index = 0
         while index < parts.count || image.config("\(key).\(index)", of: resource) != nil {
@@ -42,14 +44,15 @@ extension MetadataDraft {
         if image.topic(id) == nil { removeState(ConfigResource(mirroredTopic: id)) }
     }
 
-    /// Removes a topic that is about to be deleted from its mirror. If the topic is retained and has not failed over,
-    /// its cut is kept for an undeletion.
+    /// Removes a topic from its cluster mirror before the topic is deleted. If the topic can be undeleted and has not
+    /// failed over, this method keeps the topic's mirror state, including its failover offsets (the cut).
     mutating func retainMirrorState(ofDeletedTopic id: TopicID) {
         let resource = ConfigResource(mirroredTopic: id)
         guard var state = image.mirroredTopic(id)?.state, state.phase != .stopped,
             image.deletedTopic(id) != nil
         else { return removeState(resource) }
-        // The later cuts omit the topic, and a switch finishes without the topic.
+        // The mirror's later cuts (its consistent failover offsets) omit the deleted topic, so store the time of the
+        // current cut with the topic. A planned switchover also finishes without the topic.
         if state.isInCut {
             state.cutTimeMs = image.cutTime(ofMirror: state.mirrorName)?.rawValue ?? -1
             state.isInCut = false
@@ -59,8 +62,8 @@ extension MetadataDraft {
         setState(ClusterMirror.Key.mirrorName, to: nil, in: resource)
     }
 
-    /// Adds a topic that has just been undeleted to its mirror again, and returns true. Returns false if the topic was
-    /// not mirrored, if it has another name now, or if the mirror no longer exists.
+    /// Adds an undeleted topic to its cluster mirror again, and returns true. Returns false if the topic was not
+    /// mirrored, if the topic has another name now, or if the mirror no longer exists.
     mutating func restoreMirrorState(of topic: DeletedTopic, named name: Identifier) -> Bool {
         let resource = ConfigResource(mirroredTopic: topic.id)
         guard name == topic.name, let state = image.mirroredTopic(topic.id)?.state,

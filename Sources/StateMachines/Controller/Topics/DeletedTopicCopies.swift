@@ -2,8 +2,8 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// The copies of a deleted topic that its replicas have reported, and the choice of the copy that leads after an
-/// undeletion (docs/design/replication.md).
+/// The retained logs of a deleted topic, as its replicas have reported them. This type chooses the leader and the ISR
+/// of each partition when the topic is undeleted (docs/design/replication.md).
 struct DeletedTopicCopies {
     typealias Copy = DeletedTopicReport.PartitionCopy
 
@@ -54,7 +54,8 @@ struct DeletedTopicCopies {
     /// The replicas with which a partition is restored.
     struct Election {
         let leader: BrokerID
-        /// The replicas whose logs end like the leader's log, and that have missed no DeleteRecords request.
+        /// The replicas whose logs end at the same point as the leader's log, and that have applied every DeleteRecords
+        /// request.
         let isr: [BrokerID]
         let leaderCopy: Copy
     }
@@ -87,9 +88,9 @@ struct DeletedTopicCopies {
             (copy.startOffset, identical.count == replicas.count ? 0 : copy.highWatermark)
         }
         let leader = identical.max(by: { rank($0.copy) < rank($1.copy) }) ?? longest
-        // A copy that has missed a DeleteRecords request must not be in the ISR either, because it could lead after a
-        // failure. A replica that was in sync when the topic was deleted has applied every acknowledged request, so its
-        // log start offset can differ only because of retention.
+        // Exclude from the ISR a replica that has missed a DeleteRecords request, because that replica could later
+        // become leader and serve deleted records. A replica that was in sync when the topic was deleted has applied
+        // every acknowledged request. Its log start offset can therefore differ only because of retention.
         let isr = identical.filter {
             complete.contains($0.broker) || $0.copy.startOffset == leader.copy.startOffset
         }

@@ -3,8 +3,9 @@ internal import TextFormats
 
 /// The checks of the brokers' processes, connections and certificates.
 extension ClusterObservations {
-    /// Reports the certificates that the nodes have listed, and the invalid certificates that prevent a broker from
-    /// querying a controller.
+    /// Reports expired, expiring and not yet valid certificates. The findings cover the certificates that the nodes
+    /// report about themselves, and the invalid controller certificates that prevent a broker from querying a
+    /// controller.
     var certificateFindings: [HealthFinding] {
         observedNodes.flatMap(\.certificateFindings)
             + failedControllers.filter { Self.reportsInvalidCertificate($0.reason) }.map {
@@ -37,13 +38,15 @@ extension ClusterObservations {
         case .unresponsive: return .frozen
         case .notProbed, .otherCluster, .otherNode: return .unknown
         case .down:
-            // A node that is starting fetches the metadata before it accepts connections.
+            // A broker that accepts no connections but has recently fetched metadata may still be starting, because a
+            // node fetches the metadata before it accepts connections.
             let age = quorum.described?.timeSinceFetch(ofNode: id)
             return age.map { $0 <= QuorumObservation.fetchTimeout } == true ? .unknown : .stopped
         }
     }
 
-    /// Returns the remedies that bring these brokers back. No remedy advises starting a broker that is running.
+    /// Returns the remedies that bring the brokers `ids` back into service. No remedy advises starting a broker that is
+    /// already running.
     func remedies(toRestore ids: some Sequence<BrokerID>) -> [Remedy] {
         let byState = Dictionary(grouping: ids) { processState(of: $0) }
         return ProcessState.allCases.compactMap { state in
@@ -57,8 +60,9 @@ extension ClusterObservations {
         }
     }
 
-    /// Returns the remedies for a broker that will not return. The list is empty if the broker is running, if the
-    /// quorum is lost, or if a partition of the broker has no other leader from which the records could be copied.
+    /// Returns the remedies for replacing a broker that is permanently lost. The list is empty if the broker is running
+    /// or if the quorum is lost. The list is also empty if a partition of the broker has no other leader from which the
+    /// records could be copied.
     func remedies(toReplace id: BrokerID) -> [Remedy] {
         let hosted = partitions.filter { $0.replicas.contains(id) }
         guard processState(of: id) != .running, !quorum.isLost,
@@ -117,7 +121,8 @@ extension ClusterObservations {
         }
         switch broker.reachability {
         case .reachable, .notProbed:
-            // A node's metrics and its console do not reach the node through its advertised address.
+            // Use the broker's own report about its advertised address. A node's metrics and its built-in console do
+            // not connect through that address, so they cannot detect the failure themselves.
             guard case .observed(let node)? = nodes[broker.id],
                 let reason = node.advertisedAddressFailure
             else { return nil }
@@ -169,8 +174,9 @@ extension ClusterObservations {
 
     // MARK: The brokers' own problems
 
-    /// Returns the reason why an unfenced broker cannot serve, or nil. Stale metadata counts as a reason only if
-    /// neither a lost quorum nor the broker's isolation explains why the metadata is stale.
+    /// Returns the reason why an unfenced broker cannot serve clients, or nil if there is no known reason. Stale
+    /// metadata is not returned as a reason if the quorum is lost or the broker is isolated, because other findings
+    /// report these causes.
     package func reportedProblem(of id: BrokerID) -> String? {
         guard let broker = broker(id), !broker.isFenced else { return nil }
         if let problem = broker.problem { return problem }
@@ -212,8 +218,9 @@ extension ClusterObservations {
         }
     }
 
-    /// Reports the stalled nodes that `brokerProblemFindings` cannot report: the dedicated controllers, and a broker
-    /// that evaluates its own health for the metrics but cannot read its metadata because of the stall.
+    /// Reports the nodes with a stalled disk or event loop that `brokerProblemFindings` does not cover. These nodes are
+    /// the dedicated controllers, and a broker that checks its own health for its metrics but cannot read its metadata
+    /// because of the stall.
     var stallFindings: [HealthFinding] {
         observedNodes.compactMap { node in
             guard let stall = node.stall, broker(node.id) == nil else { return nil }
@@ -237,8 +244,8 @@ extension ClusterObservations {
     /// How far in the future a record timestamp may be before it is reported.
     private static let futureTimestampMax = Duration.minutes(1)
 
-    /// Reports clocks that differ from the observer's clock. These findings are only notes, because the observer's
-    /// clock may be wrong.
+    /// Reports the clocks that differ from the clock of the machine that runs the health checks. These findings have
+    /// only the severity `note`, because that machine's clock may be the wrong clock.
     var clockFindings: [HealthFinding] {
         var findings: [HealthFinding] = []
         if let quorum = quorum.described, let time = quorum.leaderTime,
@@ -314,11 +321,11 @@ extension NodeObservations {
 
 extension NodeObservations.Certificate {
     private static let noticeMax = Duration.hours(24 * 14)
-    /// A short-lived certificate is reported during the last eighth of its period of validity, because the tools that
-    /// issue such certificates renew them before that time.
+    /// The divisor that limits the expiry warning of a short-lived certificate to the last eighth of its validity
+    /// period. The tools that issue such certificates normally renew them before that time.
     private static let noticeDivisor = 8
 
-    /// How long before its expiry the certificate is reported.
+    /// How long before its expiry a health check starts to warn about this certificate.
     fileprivate var notice: Duration {
         lifetime.map { min(Self.noticeMax, $0 / Self.noticeDivisor) } ?? Self.noticeMax
     }

@@ -1,7 +1,7 @@
 internal import Model
 
-/// The checks of the failures that clients experience. These checks do not depend on the cause of a failure, so they
-/// also detect the faults that no other check covers.
+/// The health checks for the failures that clients experience. These checks do not depend on the cause of a failure, so
+/// they also detect the faults that no other check covers.
 extension ClusterObservations {
     var clientFindings: [HealthFinding] {
         observedNodes.flatMap {
@@ -12,7 +12,8 @@ extension ClusterObservations {
 }
 
 extension NodeObservations {
-    /// How long requests must fail before they are reported. A failover or a repair takes less time.
+    /// How long requests must keep failing before a health check reports them. A normal failover or repair takes less
+    /// time.
     private static let failureNotice = Duration.seconds(10)
 
     /// Reports the partitions whose writes or reads keep failing.
@@ -34,7 +35,8 @@ extension NodeObservations {
         }
     }
 
-    /// Reports clients that keep finding no coordinator, and clients that a quota blocks.
+    /// Reports a broker on which requests keep failing because a coordinator is unavailable, or on which a quota blocks
+    /// a client.
     fileprivate var failingServiceFindings: [HealthFinding] {
         failingServices.filter { $0.duration >= Self.failureNotice }.map { failing in
             let evidence = "for \(failing.duration.rounded): \(failing.cause)"
@@ -60,7 +62,8 @@ extension NodeObservations {
     /// Reports the listeners, APIs, partitions and tasks that keep failing for any cause (decision 0518).
     fileprivate var sustainedFailureFindings: [HealthFinding] {
         let rejected = sustainedFailures.filter { $0.scope == .partition }
-        // The findings about partitions describe the failed Produce and Fetch requests more precisely.
+        // Omit the failures of the Produce and Fetch APIs if a finding about specific partitions already describes
+        // these failures more precisely.
         let operations = failingRequests.filter { $0.duration >= Self.failureNotice }.map(
             \.operation)
         let described = [
@@ -74,6 +77,8 @@ extension NodeObservations {
         return (rejected.prefix(1) + others).map { finding(of: $0, rejected: partitions) }
     }
 
+    /// Returns the finding for a listener, an API, a partition or a task that keeps failing.
+    ///
     /// - Parameter rejected: The partitions in which every write fails.
     private func finding(of failure: SustainedFailure, rejected: [TopicPartition]) -> HealthFinding
     {

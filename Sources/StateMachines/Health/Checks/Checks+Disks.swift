@@ -14,8 +14,8 @@ extension ClusterObservations {
         }
     }
 
-    /// Returns a finding about a lack of space as a warning if clients are not affected. The operator then has time
-    /// to add space, so the warning omits the remedies that discard data.
+    /// Downgrades a finding about low disk space or inodes to a warning if clients are not affected. The operator then
+    /// has time to add space, so the warning omits the remedies that discard data. Returns any other finding unchanged.
     private func adjustedToClients(_ finding: HealthFinding, of id: BrokerID) -> HealthFinding {
         guard finding.isOf(.diskSpace, .diskInodes),
             finding.severity != .error || hasFailedOver(from: id)
@@ -26,8 +26,8 @@ extension ClusterObservations {
         ).about(broker: id).due(at: finding.deadline)
     }
 
-    /// Returns true if other brokers have taken over the partitions of this broker, and accept writes without it. A
-    /// fault of such a broker only reduces the redundancy.
+    /// Returns true if other brokers have taken over the leadership of the partitions of broker `id`, and these
+    /// partitions accept writes. A fault of that broker then only reduces the redundancy.
     func hasFailedOver(from id: BrokerID) -> Bool {
         let partitions = partitions
         return hasAllTopics && partitions.contains { $0.replicas.first == id }
@@ -41,8 +41,8 @@ extension ClusterObservations {
         }
     }
 
-    /// Returns the topic that has the most bytes both on this broker's disks and in tiered storage, or nil if no topic
-    /// has such bytes.
+    /// Returns the topic for which broker `id` has the most local bytes that are already uploaded to tiered storage.
+    /// Returns nil if no topic has such bytes.
     private func topicWithMostUploadedBytes(on id: BrokerID) -> Identifier? {
         let hosted = Set(partitions.filter { $0.replicas.contains(id) }.map(\.name))
         var bytes: [Identifier: Double] = [:]
@@ -56,16 +56,17 @@ extension ClusterObservations {
 }
 
 extension NodeObservations {
-    /// Reports the directories that have failed, or that have run out or will run out of bytes or inodes.
+    /// Reports the log directories that have failed, or that have run out or will run out of bytes or inodes.
     ///
-    /// - Parameters:
-    ///   - leading: The partitions that the node leads.
-    ///   - uploadedTopic: A topic whose local segments are also in tiered storage.
-    ///   - isRedundant: True if the node's partitions work without a failed directory, which is then only a warning.
+    /// - Parameter leading: The partitions that the node leads.
+    /// - Parameter uploadedTopic: A topic whose local segments are also in tiered storage.
+    /// - Parameter isRedundant: True if the node's partitions keep working without a failed directory. A failed
+    ///   directory is then only a warning.
     package func diskFindings(
         leading: [TopicPartition] = [], uploadedTopic: Identifier? = nil, isRedundant: Bool = false
     ) -> [HealthFinding] {
-        // If any directory has space, the observations do not show which partitions are affected.
+        // Name the affected partitions only if every directory is offline or full. Otherwise the node's report does not
+        // show which partitions are affected.
         let rejectsAllWrites = directories.allSatisfy { $0.state == .offline || $0.isExhausted }
         let release = uploadedTopic.map { [Remedy.releaseUploadedSegments(of: $0)] } ?? []
         // Do not suggest a lower retention for uploaded segments, because it would also delete the remote records.
@@ -140,13 +141,15 @@ extension DirectoryObservation {
 
     /// The share of free bytes or inodes below which a disk is reported.
     private static let lowShare = 0.10
-    /// The free bytes and inodes that a broker needs to accept appends and to roll a segment.
+    /// The minimum free bytes and inodes that a broker needs to accept appends and to roll a segment.
     private static let freeMin: (bytes: Int64, inodes: Int64) = (1 << 20, 8)
-    /// A disk with at least this many free bytes is not reported as nearly full if the node's logs are smaller than the
-    /// free space. Such a disk is mostly used by other files, as on a laptop, so a shorter retention would not help.
+    /// The free space above which a disk is not reported as nearly full, provided that the node's logs are smaller than
+    /// the free space. Such a disk is mostly used by other files, as on a laptop, so a shorter retention would not
+    /// help.
     private static let sufficientFreeBytes: Int64 = 10 << 30
 
-    /// True if the size of the node's logs decides whether the free space is reported.
+    /// True if the disk check needs the total size of the node's logs to decide whether to report low free space. That
+    /// is the case if the free space is small as a share of the disk, but large in bytes.
     package var needsLogSize: Bool {
         bytes.map { $0.free >= Self.sufficientFreeBytes && $0.freeShare < Self.lowShare } ?? false
     }

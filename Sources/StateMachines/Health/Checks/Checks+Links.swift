@@ -12,7 +12,8 @@ struct BrokenLink {
 
 /// The checks of the connections between the nodes (docs/design/health.md).
 extension ClusterObservations {
-    /// The uptime below which failed probes to a node are ignored, because they may have failed before it started.
+    /// How long a node must have been running before failed connection probes to that node are reported. Earlier probes
+    /// may have failed before the node started.
     private static let probedUptimeMin = Duration.seconds(10)
 
     private func brokenLinks(to listener: UnreachablePeer.Listener) -> [BrokenLink] {
@@ -26,7 +27,8 @@ extension ClusterObservations {
 
     // MARK: Brokers
 
-    /// Reports the brokers that cannot connect to another broker, unless another finding reports that broker.
+    /// Reports the brokers that cannot connect to another broker, unless another finding already reports the
+    /// unreachable broker.
     var brokerLinkFindings: [HealthFinding] {
         let links = brokenLinks(to: .broker).filter { isServing($0.target.id) }
         return Dictionary(grouping: links, by: \.target.id).sorted { $0.key < $1.key }.map {
@@ -48,7 +50,7 @@ extension ClusterObservations {
 
     // MARK: Voters
 
-    /// The broken links between the voters that are not known to be inactive.
+    /// The failed connections between voters. The list omits the voters that are already known to be inactive.
     var voterLinks: [BrokenLink] {
         let inactive = inactiveVoters
         return brokenLinks(to: .controller).filter {
@@ -56,10 +58,11 @@ extension ClusterObservations {
         }
     }
 
-    /// The voters that the quorum cannot rely on in an election. All other active voters reach each other.
+    /// The voters that the quorum cannot rely on in an election, because they are inactive or have a broken connection
+    /// to another voter. All remaining voters can connect to each other.
     ///
-    /// A candidate must connect to a majority, and that majority must then connect to the elected leader. A link that
-    /// is broken in either direction therefore excludes one of its two voters.
+    /// A candidate must connect to a majority, and that majority must then connect to the elected leader. A connection
+    /// that is broken in either direction therefore excludes one of its two voters.
     var unreliableVoters: Set<BrokerID> {
         var excluded = inactiveVoters
         var pairs = voterLinks.map { [$0.source, $0.target.id] }

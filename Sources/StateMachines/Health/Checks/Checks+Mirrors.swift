@@ -4,7 +4,7 @@ internal import Model
 /// The checks of a cluster mirror. The mirror's coordinator decides which conditions are problems, so these checks
 /// always agree with `martlet cluster-mirrors --describe`.
 extension MirrorObservation {
-    /// The largest number of the coordinator's messages that one finding quotes.
+    /// The maximum number of the mirror coordinator's messages that one finding quotes.
     private static let messagesMax = 3
 
     /// The findings about this mirror, with causes before their consequences.
@@ -58,7 +58,8 @@ extension MirrorObservation {
         ).about(partitions: failed.flatMap(\.partitions))
     }
 
-    /// Reports the topics whose logs lacked some records of the mirror's cut when the topics failed over.
+    /// Reports the topics that have failed over although their logs had not reached the mirror's cut, which is the
+    /// transactionally consistent set of failover offsets.
     private func incompleteFailoverFinding(_ progress: Progress) -> HealthFinding? {
         let incomplete = progress.topics.filter { $0.phase == .stopped && $0.failure != nil }
         guard !incomplete.isEmpty else { return nil }
@@ -83,8 +84,9 @@ extension MirrorObservation {
             partitions: progress.topics.filter { names.contains($0.name) }.flatMap(\.partitions))
     }
 
-    /// Reports an unfinished failover, or any other problem that the coordinator has listed. The other problems are
-    /// omitted while the source is unreachable, because `sourceFinding` already reports their cause.
+    /// Reports an unfinished failover, or any other problem that the mirror's coordinator has listed. The other
+    /// problems are omitted while the source cluster is unreachable, because `sourceFinding` already reports their
+    /// cause.
     private func stallFinding(_ progress: Progress) -> HealthFinding? {
         let stopping = topics(in: .stopping)
         guard stopping.isEmpty else {
@@ -134,7 +136,8 @@ extension MirrorObservation {
         age.map { "; the newest cut is \($0.rounded) old" } ?? ""
     }
 
-    /// Joins the first `messagesMax` messages into the evidence of a finding, which has no final period.
+    /// Joins the first `messagesMax` messages into one text for the `evidence` of a finding. The text has no final
+    /// period.
     private static func sentences(_ messages: [String]) -> String {
         let text = messages.prefix(messagesMax).joined(separator: " ")
         let omitted = messages.count - messagesMax
@@ -144,8 +147,9 @@ extension MirrorObservation {
 }
 
 extension ClusterObservations {
-    /// Reports the topics that the switch of a mirror has made read-only in this cluster, which is the mirror's source.
-    /// The destination has not confirmed that this switch has completed.
+    /// Reports the topics that are read-only because this cluster is the source of a mirror that is being switched over
+    /// (`martlet cluster-mirrors --switch`). The finding lasts until the destination cluster confirms that the switch
+    /// has completed.
     var fenceFindings: [HealthFinding] {
         let names = Set(nodesWithCurrentMetadata.flatMap(\.fencedTopics)).sorted()
         guard let first = names.first else { return [] }

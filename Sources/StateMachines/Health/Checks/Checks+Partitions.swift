@@ -7,10 +7,11 @@ extension ClusterObservations {
     /// The reason why a partition has no leader, which determines the remedies.
     private struct LeaderlessCause: Hashable {
         enum Kind: Int {
-            /// An eligible replica is running. The controller delays the election until it has compared that replica's
-            /// log with the logs of the awaited brokers (decision 0138).
+            /// An eligible leader replica is running. The controller delays the election until it has compared that
+            /// replica's log with the logs of the other candidates, which are still unavailable (decision 0138).
             case logComparison
-            /// The partition has a replica outside the awaited brokers, which an unclean election could choose.
+            /// The partition has a replica besides the unavailable brokers that the election waits for. An unclean
+            /// election could choose that replica.
             case hasOtherReplica
             case hasNoOtherReplica
         }
@@ -39,7 +40,7 @@ extension ClusterObservations {
         }
     }
 
-    /// Reports offline partitions, grouped by the unavailable brokers for which they wait.
+    /// Reports offline partitions. The partitions are grouped by the unavailable brokers that their election waits for.
     var leaderlessFindings: [HealthFinding] {
         let serving = Set(brokers.filter { !$0.isFenced }.map(\.id))
         let byCause = Dictionary(grouping: partitions.filter { $0.leader == .none }) {
@@ -82,7 +83,7 @@ extension ClusterObservations {
             let members = partitions.filter { $0.inSyncReplicas.contains(id) && $0.leader != .none }
             let led = members.filter { $0.leader == id }.map(\.name)
             let followed = members.filter { $0.leader != id }.map(\.name)
-            // Without an active controller, waiting changes nothing.
+            // Advise waiting only if a controller is active, because only the controller can replace the broker.
             func restore(orWait wait: Remedy) -> [Remedy] {
                 remedies(toRestore: [id]) + (quorum.isLost ? [] : [wait])
             }
@@ -104,8 +105,8 @@ extension ClusterObservations {
 
     // MARK: Replicas
 
-    /// Reports each slow directory or link once, although several leaders may have observed it. The finding does not
-    /// name the disk as the cause, because a broker that lacks CPU time measures slow syncs too.
+    /// Reports each slow log directory or network link once, even if several leaders have observed it. The finding does
+    /// not blame the disk, because a broker that lacks CPU time also measures slow syncs.
     var slowReplicaFindings: [HealthFinding] {
         var subjects: Set<String> = []
         return observedNodes.flatMap { node in

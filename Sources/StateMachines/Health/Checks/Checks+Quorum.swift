@@ -5,8 +5,8 @@ extension ClusterObservations {
     /// The quorum, or nil if it has no working leader or could not be described.
     package var activeQuorum: QuorumObservation? { quorum.isLost ? nil : quorum.described }
 
-    /// The voters that have not fetched recently or whose broker is down. The second condition detects a node that was
-    /// just killed, whose last fetch is still recent.
+    /// The voters that have not fetched recently, or whose broker accepts no connections. The second condition detects
+    /// a node that was just killed, whose last fetch is still recent.
     package var absentVoters: [BrokerID] {
         guard let active = activeQuorum else { return [] }
         let silent = active.absentVoters
@@ -16,9 +16,11 @@ extension ClusterObservations {
         }
     }
 
-    /// The voters that cannot help to commit a record, because they are absent, do not catch up, or lead while they
-    /// are stalled. The other voters can commit records without the leader's sync, so the quorum's offsets do not show
-    /// that the leader's disk is stalled.
+    /// The voters that cannot help to commit a record: absent voters, voters that do not catch up, and a stalled
+    /// leader.
+    ///
+    /// The quorum's offsets do not show that the leader's disk is stalled, because the other voters can commit records
+    /// without the leader's sync. This property therefore uses the leader's own health data.
     package var inactiveVoters: Set<BrokerID> {
         guard let active = activeQuorum else { return [] }
         let isLeaderStalled =
@@ -28,13 +30,13 @@ extension ClusterObservations {
             .union(isLeaderStalled ? [active.leader] : [])
     }
 
-    /// The voters that are not registered as brokers. The observer must request their observations separately. The list
-    /// includes the absent voters, because the observations of a running voter can show why it does not fetch.
+    /// The voters that are not registered as brokers. Their health data needs a separate request. The list includes the
+    /// voters that do not fetch, because the health data of such a voter can show the reason.
     package var dedicatedControllers: [BrokerID] {
         (activeQuorum?.voters ?? []).map(\.id).filter { broker($0) == nil }
     }
 
-    /// Returns the remedies for controllers that do not fetch.
+    /// Returns the remedies for voters that have stopped fetching from the quorum leader.
     private func remedies(toRestoreVoters ids: Set<BrokerID>) -> [Remedy] {
         let responding = Set(observedNodes.map(\.id))
         let running = ids.filter {
@@ -82,8 +84,8 @@ extension ClusterObservations {
         ]
     }
 
-    /// True if a connection has shown that a node's process is absent, and no request to a node has timed out. A node
-    /// whose request has timed out may still be running with intact metadata.
+    /// True if at least one node is known not to be running, and no request to any node has timed out. A node whose
+    /// request has timed out may still be running with intact metadata.
     private var hasOnlyAbsentNodes: Bool {
         let brokerFailures = brokers.compactMap { broker -> FailureEvidence? in
             switch broker.reachability {
@@ -98,16 +100,17 @@ extension ClusterObservations {
         return failures.contains(.serverAbsent) && !failures.contains(.timeout)
     }
 
-    /// Returns the remedies for a lost quorum. The remedies include the quorum recovery only if nodes are known to be
-    /// absent. They omit the quorum recovery if invalid certificates, stalls or broken links explain the loss, because
-    /// these causes leave the metadata intact.
+    /// Returns the remedies for a lost quorum. The remedies include `martlet storage recover-quorum` only if nodes are
+    /// known not to be running. That command is omitted if invalid certificates, stalled nodes or broken connections
+    /// explain the loss, because these causes leave the metadata intact.
     private func remedies(
         forQuorumLoss absent: Set<BrokerID>, stalled: Set<BrokerID>, brokenLinks: [BrokenLink]
     ) -> [Remedy] {
         guard !certificateFindings.contains(where: { $0.severity == .error }) else {
             return [.restartWithRenewedCertificate]
         }
-        // A broken link to a node that has not responded may only mean that the node is down.
+        // Blame the network only if the target of a failed connection has responded to the health check. Otherwise the
+        // target may simply be down.
         let responding = Set(observedNodes.map(\.id))
         let isSeparated = brokenLinks.contains { responding.contains($0.target.id) }
         let network: [Remedy] = isSeparated ? [.connectVoters] : []
@@ -172,7 +175,7 @@ extension ClusterObservations {
     private func sizeFindings(of quorum: QuorumObservation, tally: String) -> [HealthFinding] {
         let count = quorum.voters.count
         let observers = quorum.fetchingObservers
-        // A quorum has two voters and further nodes when an operator has removed a voter and has not added it again.
+        // Two voters plus observers usually mean that an operator has removed a voter and has not added it again.
         if count == 2, !observers.isEmpty {
             return [
                 HealthFinding(
@@ -195,8 +198,9 @@ extension ClusterObservations {
 
     // MARK: Agreement
 
-    /// Reports servers that disagree about the cluster (docs/design/health.md). One server's response cannot show that
-    /// another server belongs to a different cluster, follows a different controller, or has a different metadata log.
+    /// Reports servers that disagree about the cluster (docs/design/health.md). Only a comparison of several servers'
+    /// responses can show that a server belongs to a different cluster, follows a different controller, or has a
+    /// different metadata log.
     var agreementFindings: [HealthFinding] {
         let members = servers.filter { $0.clusterID == clusterID }
         return [
@@ -205,7 +209,8 @@ extension ClusterObservations {
         ].compactMap { $0 }
     }
 
-    /// Reports bootstrap servers that belong to another cluster. `listenerFindings` reports advertised addresses.
+    /// Reports bootstrap servers that belong to another cluster. If such a server is at a broker's advertised address,
+    /// `listenerFindings` reports the server instead.
     private var foreignServerFinding: HealthFinding? {
         let advertised = brokers.filter { !$0.isFenced }.map(\.address)
         let foreign = servers.filter {

@@ -1,7 +1,7 @@
 internal import Model
 
-/// The checks of the settings that determine the number of replicas. A risk that the operator has accepted through
-/// these settings is reported only as a note.
+/// The health checks for the settings that determine the number of replicas. A risk that the operator has accepted
+/// through these settings has only the severity `note`.
 extension ClusterObservations {
     var settingFindings: [HealthFinding] {
         excessiveSettingFindings + topicSettingFindings + rackFindings
@@ -41,7 +41,8 @@ extension ClusterObservations {
             guard let value = excessive.compactMap({ $0.replicaSettings[name] }).max() else {
                 return nil
             }
-            // The other settings matter only to a cluster that uses transactions or share groups.
+            // Only these two settings block ordinary clients. The other replica settings matter only to a cluster that
+            // uses transactions or share groups.
             let blocksClients =
                 name == "default.replication.factor"
                 || name == "offsets.topic.replication.factor" && !hasOffsetsTopic

@@ -8,8 +8,9 @@ extension ClusterObservations {
 
 /// The checks of a broker's tiered partitions.
 extension NodeObservations {
-    /// The age at which a failed read is reported as a note instead of an error. Only a later successful read of the
-    /// same partition clears the failure, and such a read may never happen.
+    /// The age at which a failed read from remote storage is downgraded from the severity `error` to `note`. The
+    /// downgrade is needed because only a successful read of the same partition clears the failure, and such a read may
+    /// never happen.
     private static let recentReadFailureAge = Duration.minutes(5)
 
     fileprivate var loadingFindings: [HealthFinding] {
@@ -26,7 +27,7 @@ extension NodeObservations {
         ]
     }
 
-    /// Reports uploads that neither fail nor make progress.
+    /// Reports uploads to remote storage that neither fail nor make progress.
     fileprivate var hungUploadFindings: [HealthFinding] {
         let hung = tieredPartitions.filter(\.hasHungUpload)
         guard let longest = hung.compactMap(\.uploadStall).max() else { return [] }
@@ -41,7 +42,7 @@ extension NodeObservations {
         ]
     }
 
-    /// Reports the failed operations, with one finding for each operation and cause.
+    /// Reports the failed operations on remote storage, with one finding for each operation and cause.
     fileprivate var failureFindings: [HealthFinding] {
         let failures = tieredPartitions.flatMap { status in
             status.failures.map { (partition: status.partition, failure: $0) }
@@ -138,7 +139,8 @@ extension NodeObservations {
 extension TieredPartitionStatus {
     /// An upload counts as stalled once it has taken this much longer than the expected transfer time of its segment.
     private static let uploadStallMax = Duration.seconds(20)
-    /// The lowest expected transfer rate. A broker cannot observe the progress of the transfer of one object.
+    /// The lowest expected upload rate, from which the check computes how long a segment's upload may take. The check
+    /// needs this estimate because a broker cannot observe the progress of a single object's transfer.
     private static let bytesPerSecondMin: Int64 = 4 << 20
 
     fileprivate var hasHungUpload: Bool {

@@ -1,14 +1,17 @@
-/// The table that gives the log events of a node their place in the health model (decision 0518).
+/// The table that classifies a node's log events for the health checks, for example as a failed connection or a failed
+/// background task (decision 0518).
 ///
-/// An error that the table omits counts as a failed task, and so does a warning whose name ends in `Failed`. An
-/// architecture test requires an entry for every error, so that the author of an error decides on its place.
+/// An error-level event that is not in the table counts as a failed task, and so does a warning whose name ends in
+/// `Failed`. An architecture test requires an entry for every error-level event, so that the author of a new event has
+/// to classify the event.
 package enum FailureEvents {
     package enum Place: Hashable, Sendable {
-        /// The event reports a failed connection to the listener in its field `listener`.
+        /// The event reports a failed connection. The event's field `listener` names the listener.
         case listener
         case task
         case configuration
-        /// The node observes the state that the event reports, and this check reports that state while it lasts.
+        /// The event needs no counting, because the given health check already reports the underlying condition for as
+        /// long as the condition lasts.
         case check(HealthCheck)
         /// The node's process ends after the event.
         case exit
@@ -52,15 +55,15 @@ package enum FailureEvents {
         .exit: "cleanShutdownFailed logCloseFailed metadataDirectoryFailed metadataReplayFailed",
     ]
 
-    /// The place of each event that the table lists.
+    /// The classification of each log event in the table, by event name.
     package static let places = Dictionary(
         uniqueKeysWithValues: table.flatMap { place, names in
             names.split(separator: " ").map { (String($0), place) }
         })
 
-    /// Parts of the causes of failed connections, with the origin of the failure. The first match decides, and the
-    /// origin of any other cause is unknown. A nil origin exempts a peer that is not a Kafka client, such as a port
-    /// scanner or a health check.
+    /// Substrings of the error messages of failed connections, each with the party that has probably caused the
+    /// failure. The first match applies. If no substring matches, the party is unknown. The value nil means that the
+    /// failure is ignored, because the peer is not a Kafka client but, for example, a port scanner.
     private static let connectionCauses: KeyValuePairs<String, Failure.Origin?> = [
         "sent an HTTP request": nil, "sent a TLS alert": nil,
         "does not use the Kafka protocol": nil, "malformed request header": nil,
@@ -72,9 +75,11 @@ package enum FailureEvents {
         "Most file descriptors": .node, "as many connections as its memory limit": .node,
     ]
 
-    /// Returns the failure that a warning or an error in the log reports, or nil if the event does not count.
+    /// Converts a warning or an error of the server log into a `Failure`. Returns nil if the health checks do not count
+    /// the event as a failure.
     ///
-    /// - Parameter readFields: Returns the event's fields. This method calls it only for an event that may count.
+    /// - Parameter readFields: Returns the event's fields. This method calls the function only for an event that may
+    ///   count.
     package static func failure(
         of event: String, isError: Bool, readFields: () -> [String: String]
     ) -> Failure? {
@@ -100,7 +105,8 @@ package enum FailureEvents {
     {
         guard let listener = fields["listener"], let cause = fields["cause"] else { return nil }
         let listed = connectionCauses.first { cause.contains($0.key) }
-        // Arbitrary bytes also look like the length of a large request. A Kafka client first reports its software.
+        // Ignore an invalid frame from a peer that has not sent its client software name in ApiVersions. Such a peer is
+        // probably not a Kafka client, and its arbitrary bytes only look like the length of an oversized request.
         let isForeign = event == "invalidFrame" && listed == nil && fields["software"] == nil
         guard !isForeign, let origin = listed == nil ? .unknown : listed?.value else { return nil }
         var failure = Failure(.listener, listener, origin: origin, cause: "\(event): \(cause)")

@@ -7,10 +7,11 @@ package struct HealthReport: Sendable {
     package let verdict: HealthVerdict
     /// The number of further voter failures that the quorum survives, or nil if the quorum is lost or unknown.
     package let quorumTolerance: Int?
-    /// The lowest tolerance of any partition, or nil if there is no partition or the metadata is stale.
+    /// The number of further replica failures that the most vulnerable partition survives. The value is nil if there is
+    /// no partition or the metadata is stale.
     package let partitionTolerance: FailureTolerance?
 
-    /// Runs all checks. This initializer is the health model.
+    /// Runs all health checks on the observed state of a cluster.
     package init(_ cluster: ClusterObservations) {
         // Causes precede their consequences in this list. Findings of equal severity keep this order.
         let checks: [[HealthFinding]] = [
@@ -62,14 +63,16 @@ package struct FailureTolerance: Hashable, Sendable {
     /// The number of further failures after which a running replica still has all committed records.
     package let records: Int
 
-    /// Returns a tolerance with the lower `writes` and the lower `records` of the two tolerances.
+    /// Returns the minimum of this tolerance and `other`, computed separately for `writes` and `records`.
     fileprivate func lowered(to other: FailureTolerance) -> FailureTolerance {
         FailureTolerance(writes: min(writes, other.writes), records: min(records, other.records))
     }
 }
 
 extension FailureTolerance {
-    /// - Parameter unresponsive: The brokers that do not count, although the ISR may still list them.
+    /// Computes how many further replica failures a partition survives.
+    ///
+    /// - Parameter unresponsive: The brokers that do not count as in sync, although the ISR may still list them.
     package init(of partition: PartitionObservation, without unresponsive: Set<BrokerID>) {
         let isLed = partition.leader != .none
         let copies = isLed ? partition.inSyncReplicas.count { !unresponsive.contains($0) } : 0
@@ -80,7 +83,7 @@ extension FailureTolerance {
 }
 
 extension ClusterObservations {
-    /// Reports the parts of the cluster that were not observed, so that missing observations cannot result in the
+    /// Reports the parts of the cluster whose state could not be read, so that missing data cannot result in the
     /// verdict `healthy`.
     fileprivate var missingObservationFindings: [HealthFinding] {
         var findings: [HealthFinding] = []
@@ -104,7 +107,8 @@ extension ClusterObservations {
                     "The committed offsets of some groups could not be read.",
                     reason: groupsFailure, remedies: [.repeatWithGroupPermission]))
         }
-        // Other checks report the brokers that are fenced or that the observer cannot reach.
+        // Expect health data only from the unfenced brokers that are not known to be unreachable. Other checks report
+        // the remaining brokers.
         let expected = brokers.filter {
             !$0.isFenced && [.reachable, .notProbed].contains($0.reachability)
         }
@@ -132,7 +136,7 @@ extension ClusterObservations {
         return findings + unknownConfigFindings + kafkaNodeFindings
     }
 
-    /// Reports the configs that the observer could not read.
+    /// Reports the configs that the health checks could not read.
     private var unknownConfigFindings: [HealthFinding] {
         let findings = brokers.compactMap { broker in
             broker.replicaSettingsFailure.map {
@@ -155,8 +159,8 @@ extension ClusterObservations {
         ]
     }
 
-    /// Reports the nodes that cannot send their observations because Apache Kafka lacks the request. The finding is
-    /// only a note, because a cluster with an Apache Kafka node could otherwise never be healthy.
+    /// Reports the nodes that cannot return health data because they run Apache Kafka. The finding has only the
+    /// severity `note`, because a cluster with an Apache Kafka node could otherwise never be healthy.
     private var kafkaNodeFindings: [HealthFinding] {
         let ids = nodes.filter { _, response in
             switch response {

@@ -1,12 +1,12 @@
 package import Model
 
-/// The brokers that wait for an operator to confirm a quorum recovery, and the records that the operator must consider
-/// first (docs/design/quorum.md).
+/// The state of a quorum recovery that an operator has not confirmed yet (docs/design/quorum.md). The state lists the
+/// brokers that wait for the confirmation, and the set-aside records that the operator must review first.
 package struct RecoveryConfirmation: Sendable {
-    /// The brokers that have reported that the deletion hold covers them.
+    /// The brokers that have reported that they delete no records until the quorum recovery is confirmed.
     package private(set) var examined: Set<BrokerID> = []
-    /// For each broker in `examined` that has set aside committed records or has not finished listing them, a
-    /// description of these records.
+    /// Descriptions of the committed records that these brokers have moved out of their logs (set aside) and no longer
+    /// serve. The list also has an entry for each broker that has not finished listing such records.
     package private(set) var unservedRecords: [String] = []
 
     package init(_ nodes: [NodeObservations]) {
@@ -26,7 +26,7 @@ package struct RecoveryConfirmation: Sendable {
         }
     }
 
-    /// The finding about the pending confirmation, or nil if no broker waits for a confirmation.
+    /// The finding that the quorum recovery is not confirmed, or nil if no broker waits for a confirmation.
     var finding: HealthFinding? {
         guard !examined.isEmpty else { return nil }
         let unserved = "; set aside and not served: " + unservedRecords.joined(separator: "; ")

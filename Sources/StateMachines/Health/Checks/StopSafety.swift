@@ -5,7 +5,7 @@ package struct StopObstacle: Hashable, Sendable {
     /// The identifier of the rule, for use in scripts.
     package let check: String
     package let reason: String
-    /// True if the obstacle follows from the cluster's layout, so that waiting does not remove it.
+    /// True if the reason follows from the cluster's layout, such as too few replicas, so that waiting does not help.
     package var isPermanent = false
 }
 
@@ -18,21 +18,24 @@ package struct StopSafety: Sendable {
     private let cluster: ClusterObservations
     private let caughtUpVoters: Set<BrokerID>
     private let lostNodes: Set<BrokerID>
-    /// The lost nodes that show no sign of running. Only these nodes are exempt from the rules, because a node that is
-    /// still running may have the only in-sync replica of a partition.
+    /// The nodes that the operator has declared lost and that show no sign of running. Only these nodes are exempt from
+    /// the safety rules, because a node that is still running may have the only in-sync replica of a partition.
     private let stoppedLostNodes: Set<BrokerID>
     private let runningBrokers: Set<BrokerID>
 
-    /// - Parameters:
-    ///   - caughtUpVoters: The voters that have caught up with the quorum leader since the check began.
-    ///   - lostNodes: The nodes that will not return, according to the operator. The rules do not wait for these nodes.
+    /// Creates the rules for the observed state of a cluster.
+    ///
+    /// - Parameter caughtUpVoters: The voters that have caught up with the quorum leader since the check began.
+    /// - Parameter lostNodes: The nodes that will not return, according to the operator. The rules do not wait for
+    ///   these nodes.
     package init(
         _ cluster: ClusterObservations, caughtUpVoters: Set<BrokerID> = [],
         lostNodes: Set<BrokerID> = []
     ) {
         (self.cluster, self.lostNodes) = (cluster, lostNodes)
         self.caughtUpVoters = caughtUpVoters.subtracting(lostNodes)
-        // When a node applies these rules, it does not probe the other brokers, and counts every unfenced broker.
+        // A node that applies these rules for its readiness probe does not contact the other brokers. That node assumes
+        // that every unfenced broker is running.
         let running = cluster.brokers.filter {
             !$0.isFenced && ($0.reachability == .reachable || cluster.observingNode != nil)
         }
@@ -98,8 +101,8 @@ package struct StopSafety: Sendable {
         runningBrokers.contains(replica) && partition.inSyncReplicas.contains(replica)
     }
 
-    /// Returns true if more replicas must be running and in sync before `node` can stop. Two copies remain where the
-    /// replication factor allows it, even if `min.insync.replicas` is 1.
+    /// Returns true if stopping `node` would leave too few running in-sync replicas of a partition. At least two
+    /// in-sync replicas must remain if the replication factor allows that, even if `min.insync.replicas` is 1.
     private func lacksInSyncReplicas(_ partition: PartitionObservation, without node: BrokerID)
         -> Bool
     {
@@ -112,7 +115,8 @@ package struct StopSafety: Sendable {
         if let failure = cluster.topicsFailure { return [Self.unknown("the topics", failure)] }
         guard !stoppedLostNodes.contains(node) else { return [] }
         let hosted = cluster.partitions.filter { $0.replicas.contains(node) }
-        // A replica outside the ISR does not contribute to availability, so a failed node can always be rolled back.
+        // Consider only the partitions in which the node is in sync, because any other replica does not contribute to
+        // availability. A failed node can therefore always be stopped, for example for a rollback.
         let served = hosted.filter { $0.inSyncReplicas.contains(node) }
         let known = served.filter { $0.minInSync != nil }
         let tooFewReplicas = known.filter {
@@ -122,7 +126,8 @@ package struct StopSafety: Sendable {
         let awaited = tooFewInSync.flatMap { partition in
             replicas(of: partition, without: node).filter { !isInSync($0, in: partition) }
         }
-        // A reassignment to a lost node never finishes.
+        // Do not wait for a reassignment to a node that the operator has declared lost, because such a reassignment
+        // never finishes.
         let moving = hosted.filter {
             !$0.addingReplicas.isEmpty && lostNodes.isDisjoint(with: $0.addingReplicas)
         }

@@ -1,4 +1,4 @@
-/// The table of the checks of a running cluster. The raw values are the identifiers that findings and metrics show.
+/// The health checks of a running cluster. The raw values are the identifiers that findings and metrics show.
 package enum HealthCheck: String, CaseIterable, Sendable {
     // Nodes and their connections.
     case noBroker = "no-broker"
@@ -85,7 +85,7 @@ package enum HealthCheck: String, CaseIterable, Sendable {
     case topicsUnknown = "topics-unknown"
 }
 
-/// The table of the checks that need to watch a partition or a group for some time. Only `martlet explain` runs them.
+/// The checks that must watch a partition or a group for some time. Only `martlet explain` runs these checks.
 package enum ProgressCheck: String, CaseIterable, Sendable {
     case followerBehind = "follower-behind"
     case reassignment
@@ -105,7 +105,7 @@ package enum ProgressCheck: String, CaseIterable, Sendable {
     case unexaminedGroups = "unexamined-groups"
 }
 
-/// The table of the checks of a node's configuration file and its machine. Only `martlet doctor --config` runs them.
+/// The checks of a node's configuration file and of its machine. Only `martlet doctor --config` runs these checks.
 package enum ConfigurationCheck: String, CaseIterable, Sendable {
     case configuration
     case directory

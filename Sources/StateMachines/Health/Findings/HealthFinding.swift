@@ -1,7 +1,7 @@
 public import Model
 package import TextFormats
 
-/// The result of a check: a problem, its evidence and its remedies.
+/// A problem that a health check has found, with its evidence and its remedies.
 public struct HealthFinding: Hashable, Sendable {
     public enum Severity: String, Hashable, Sendable, Comparable, CaseIterable {
         /// The finding is informational, or describes a risk that the configuration accepts.
@@ -22,13 +22,14 @@ public struct HealthFinding: Hashable, Sendable {
     public let check: String
     public internal(set) var problem: String
     public let evidence: String
-    /// The alternative actions. The actions that keep all data come first.
+    /// The alternative actions that resolve the problem. The actions that keep all data come first.
     package let remedies: [Remedy]
-    /// The broker that the finding concerns as a whole, so that any of its replicas may be affected, or nil.
+    /// The broker that the finding is about, or nil if the finding is not about one broker. Any replica on that broker
+    /// may be affected.
     public private(set) var broker: BrokerID?
     /// The affected partitions, as far as they are known.
     public private(set) var partitions: [TopicPartition] = []
-    /// The time at which a risk is expected to become a failure.
+    /// The time at which the reported risk is expected to become a failure, such as the expiry of a certificate.
     public private(set) var deadline: Timestamp?
     /// True if the finding reports that the state of a part of the cluster is unknown.
     package private(set) var reportsMissingObservation = false
@@ -98,7 +99,7 @@ public struct HealthFinding: Hashable, Sendable {
         self.init(severity, id: check, problem, evidence: evidence, remedies: [remedy])
     }
 
-    /// Returns the finding with the broker and the partitions that it concerns.
+    /// Returns a copy of the finding that names the affected broker and the affected partitions.
     func about(broker: BrokerID? = nil, partitions: [TopicPartition] = []) -> HealthFinding {
         var finding = self
         (finding.broker, finding.partitions) = (broker, partitions)
@@ -133,9 +134,11 @@ public struct HealthFinding: Hashable, Sendable {
         return finding
     }
 
-    /// Returns the finding restricted to the `examined` partitions, or nil if the finding cannot affect these
-    /// partitions. `hosts` are the brokers that have their replicas. A finding about the whole cluster affects the
-    /// partitions only if its severity is `error`.
+    /// Returns a copy of the finding that names only the affected partitions among `examined`, or nil if the finding
+    /// cannot affect any of these partitions. A finding about the whole cluster is kept only if its severity is
+    /// `error`.
+    ///
+    /// - Parameter hosts: The brokers that have replicas of the `examined` partitions.
     package func narrowed(to examined: Set<TopicPartition>, on hosts: Set<BrokerID>)
         -> HealthFinding?
     {
@@ -207,7 +210,8 @@ package enum HealthVerdict: String, Sendable {
             }
     }
 
-    /// The exit code of `status` and `doctor`. Exit code 1 means that the tool could not run its checks.
+    /// The exit code of `martlet status` and `martlet doctor` for this verdict. No verdict has the exit code 1, which
+    /// means that the tool could not run its checks.
     package var exitCode: Int32 {
         switch self {
         case .healthy: 0

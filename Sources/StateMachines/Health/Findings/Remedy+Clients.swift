@@ -4,7 +4,8 @@ package import Model
 extension Remedy {
     // MARK: Sustained failures
 
-    /// Returns the remedies for failures of any cause: the remedy that the node has logged, and a general remedy.
+    /// Returns the remedies for a component that keeps failing: the remedy that the node has logged with the failure,
+    /// followed by a general remedy.
     static func forSustained(_ failure: SustainedFailure, on id: BrokerID) -> [Remedy] {
         let node = "node \(id.rawValue)"
         let general =
@@ -15,7 +16,8 @@ extension Remedy {
             case .task, .configuration:
                 "correct the cause; the events \(failure.name) in the log of \(node) have the details"
             }
-        // The text of a logged remedy does not separate the actions that discard data, so such a text is omitted.
+        // Omit the logged remedy if its text mentions data loss, because the safe actions in that text cannot be
+        // separated from the actions that discard data.
         let logged = failure.remedy.flatMap { $0.contains(lossLabel) ? nil : keepingData($0) }
         return (logged.map { [$0] } ?? []) + [keepingData(general)]
     }

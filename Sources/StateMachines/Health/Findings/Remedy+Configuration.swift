@@ -38,6 +38,8 @@ extension Remedy {
     package static let mountDisk = keepingData(
         "if the node has run before, mount or repair its disk, or correct log.dirs")
 
+    /// Returns the remedy that formats a node's new log directories.
+    ///
     /// - Parameter file: The path of the node's configuration file, or nil if the path is not known.
     package static func formatDirectories(of file: String? = nil) -> Remedy {
         .keepingData(

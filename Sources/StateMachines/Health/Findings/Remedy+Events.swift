@@ -1,7 +1,7 @@
 package import Model
 
-/// The remedies that only the log events and the error messages of a node show. An event that has the same cause as a
-/// finding shows the remedies of that finding instead.
+/// The remedies that appear only in a node's log events and error messages, and not in health findings. If a log event
+/// has the same cause as a health finding, the event uses the remedies of that finding instead.
 extension Remedy {
     // MARK: Elections
 
@@ -62,6 +62,8 @@ extension Remedy {
             "if there is no copy, delete these offsets with martlet delete-records"),
     ]
 
+    /// Returns the remedy that repeats a DeleteRecords request which only some replicas have applied.
+    ///
     /// - Parameter offset: The log start offset of the replica that has deleted the records.
     package static func repeatDeletion(before offset: Offset) -> Remedy {
         discarding(

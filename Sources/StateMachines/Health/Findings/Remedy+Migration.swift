@@ -146,6 +146,8 @@ extension Remedy {
     package static let correctFileOrCheckCluster = keepingData(
         "correct the file, or check the URL of the running cluster instead")
 
+    /// Returns the remedy for a connector that needs a Java class for which Martlet has no built-in plug-in.
+    ///
     /// - Parameter isConnectorClass: True if the missing class is the connector itself, and not one of its plug-ins.
     package static func keepOnJavaWorker(isConnectorClass: Bool) -> Remedy {
         keepingData(
@@ -159,6 +161,8 @@ extension Remedy {
     package static let removeUnusedConnectorSetting = keepingData(
         "remove the setting if the connector does not depend on it")
 
+    /// Returns the remedy that converts a PostgreSQL replication slot to the `pgoutput` plug-in.
+    ///
     /// - Parameter isCertain: False if the check could not determine whether the connector has a slot.
     package static func convertSlot(isCertain: Bool) -> Remedy {
         keepingData(

@@ -10,7 +10,8 @@ extension Remedy {
         "martlet cluster-mirrors \(mirror.formattedAsShellOption("mirror")) \(flags)"
     }
 
-    /// Returns the option that selects exactly these topics. The tool takes a legal topic name literally.
+    /// Returns the `--topics` option that selects these topics, up to `mirroredTopicsMax` of them. The names need no
+    /// escaping, because the tool does not treat a legal topic name as a regular expression.
     private static func topicsOption(_ topics: [Identifier]) -> String {
         Identifier(topics.prefix(mirroredTopicsMax).map(\.text).joined(separator: ","))
             .formattedAsShellOption("topics")
@@ -40,6 +41,8 @@ extension Remedy {
             run: command(for: mirror, "--alter --mirror-config MIRROR_FILE"))
     }
 
+    /// Returns the remedy that fails a cluster mirror over to the destination cluster.
+    ///
     /// - Parameter topics: The topics that fail over, or nil for all topics of the mirror.
     static func failOver(_ mirror: Identifier, topics: [Identifier]? = nil) -> Remedy {
         .discarding(

@@ -72,6 +72,8 @@ extension Remedy {
             + "or list more brokers in --bootstrap-server; \(quorumHint)"
     )
 
+    /// Returns the remedy for a tool that cannot reach any bootstrap server.
+    ///
     /// - Parameter wasAccepted: True if a server has accepted the connection, so that security settings may be wrong.
     package static func reachServers(wasAccepted: Bool) -> Remedy {
         let security =
@@ -118,8 +120,8 @@ extension Remedy {
                 + "\(setting.formattedAsShellOption("add-config"))=KEYSTORE")
     }
 
-    /// Returns the remedy for the certificate of a dedicated controller. The remedy has no command, because such a
-    /// controller does not receive the dynamic configs that the tools set through a broker.
+    /// Returns the remedy that renews the certificate of a dedicated controller. The remedy has no command, because
+    /// such a controller does not receive the dynamic configs that the tools set through a broker.
     static func renewCertificate(ofController id: BrokerID) -> Remedy {
         .keepingData(
             "write a renewed certificate to the key store of controller \(id.rawValue), which loads it within seconds"
@@ -271,7 +273,8 @@ extension Remedy {
         .keepingData("repair or mount the disk, and restart node \(id.rawValue)")
     }
 
-    /// The same action for a directory whose partitions all have a leader in another directory.
+    /// The remedy that replaces a failed log directory without data loss. It applies if every partition in the
+    /// directory has a leader elsewhere.
     static let replaceRedundantDirectory = keepingData(
         replaceDirectory.action + ", which then copies the records from the leaders")
 

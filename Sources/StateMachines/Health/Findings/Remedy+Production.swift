@@ -1,4 +1,4 @@
-/// The steps that meet the requirements of the production checklist.
+/// The remedies that meet the requirements of the production checklist.
 extension Remedy {
     static let encryptListeners = keepingData(
         "give each node a key store, and replace each plaintext listener with an SSL or SASL_SSL listener; "

@@ -1,7 +1,6 @@
 package import TextFormats
 
-/// An action that resolves a finding. The extensions of this type are the table of all remedies
-/// (docs/design/health.md).
+/// An action that resolves a health finding. The extensions of this type define all remedies (docs/design/health.md).
 package struct Remedy: Hashable, Sendable, CustomStringConvertible {
     /// What the operator should do, and under which condition.
     package let action: String

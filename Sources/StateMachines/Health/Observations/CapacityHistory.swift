@@ -8,12 +8,12 @@ package import Model
 package struct CapacityHistory: Sendable {
     /// The length of the interval that one stored sample covers.
     static let resolution = Duration.minutes(1)
-    /// The number of samples that an estimate needs.
+    /// The minimum number of samples for estimating when the file system will be full.
     static let samplesMin = 30
     static let samplesMax = 240
-    /// The age at which the latest measurement no longer counts as an observation.
+    /// The maximum age of the latest measurement. If the measurement is older, the capacity counts as unknown.
     static let ageMax = Duration.minutes(2)
-    /// The longest remaining time that an estimate reports. A longer estimate is returned as nil.
+    /// The longest time until a full file system that is reported. A longer estimate is returned as nil.
     private static let horizon = Duration.hours(24 * 365)
 
     /// The start of each interval, and the maximum free amount during that interval.
@@ -34,7 +34,8 @@ package struct CapacityHistory: Sendable {
         if samples.count > Self.samplesMax { samples.removeFirst() }
     }
 
-    /// Returns the latest measurement with the estimate, or nil if there is no recent measurement.
+    /// Returns the latest measurement together with the estimated time until the file system is full. Returns nil if
+    /// there is no recent measurement.
     package func capacity(at now: Instant) -> Capacity? {
         guard let latest, now - latest.time <= Self.ageMax else { return nil }
         var capacity = latest.capacity

@@ -1,28 +1,30 @@
 package import Model
 
-/// The result of requesting a node's observations of itself.
+/// The result of requesting the health data that a node reports about itself.
 package enum NodeResponse: Sendable {
     case observed(NodeObservations)
     case failed(reason: String)
-    /// The node is a controller that runs Apache Kafka, or no broker runs Martlet and could query the controller.
+    /// No health data is available. Either the controller runs Apache Kafka, or the cluster has no Martlet broker that
+    /// could relay the request to the controller.
     case unsupported
 }
 
-/// Everything that an observer knows about a cluster at one moment. It is the only input of the health model.
+/// The observed state of a cluster at one moment, which is the only input of the health checks.
 ///
-/// The observer is a tool, the console, the simulator, or a node that is being scraped.
+/// The state is collected by a command-line tool, the web console, the simulator, or a node that computes its own
+/// metrics.
 package struct ClusterObservations: Sendable {
     package var clusterID: String
-    /// The observer's wall-clock time.
+    /// The wall-clock time of the process that has collected this state.
     package var now: Timestamp
-    /// The node that has made these observations for its metrics, or nil for an observer outside the cluster. A node
-    /// does not report on other nodes, because their own metrics cover them. Only the quorum leader reports on the
-    /// voters.
+    /// The node that has collected this state for its own metrics, or nil if a process outside the cluster has
+    /// collected the state. A node does not report on other nodes, because their own metrics cover them. The exception
+    /// is the quorum leader, which reports on the voters.
     package var observingNode: BrokerID?
     /// The registered brokers, sorted by ID.
     package var brokers: [BrokerObservation] = []
     package var quorum = QuorumState.unknown(reason: "the quorum was not described")
-    /// The responses of each server, which the model compares with each other.
+    /// The responses of each server. The health checks compare these responses with each other.
     package var servers: [ServerObservation] = []
     package var topics: [TopicObservation] = []
     /// False if `topics` contains only the topics that a command has selected.
@@ -31,7 +33,7 @@ package struct ClusterObservations: Sendable {
     package var topicsFailure: String?
     /// The errors that prevented reading the offsets of groups. Only `martlet status` reads these offsets.
     package var groupsFailure: String?
-    /// The responses of the brokers and of the dedicated controllers.
+    /// For each broker and each dedicated controller, the result of requesting that node's health data.
     package var nodes: [BrokerID: NodeResponse] = [:]
     /// The largest record timestamp of each partition. Only `martlet doctor` and its console page read the timestamps.
     package var maxTimestamps: [(partition: TopicPartition, time: Timestamp)] = []
@@ -43,7 +45,7 @@ package struct ClusterObservations: Sendable {
     /// The partitions of all topics.
     package var partitions: [PartitionObservation] { topics.flatMap(\.partitions) }
 
-    /// The observations of the nodes that have responded, sorted by node ID.
+    /// The health data of the nodes that have responded, sorted by node ID.
     package var observedNodes: [NodeObservations] {
         nodes.sorted { $0.key < $1.key }.compactMap { _, response in
             guard case .observed(let node) = response else { return nil }
@@ -61,8 +63,8 @@ package struct ClusterObservations: Sendable {
         }
     }
 
-    /// The brokers that are known not to respond to clients. A timeout of the observer's request counts only if the
-    /// controller confirms the failure.
+    /// The brokers that are known not to respond to clients. A broker whose request has timed out is included only if
+    /// the controller has fenced the broker, or has received no metadata fetch from it for a long time.
     package var unresponsiveBrokers: Set<BrokerID> {
         let failed = brokers.filter { broker in
             switch broker.reachability {
@@ -102,7 +104,7 @@ package struct BrokerObservation: Sendable {
     package var staleMetadataAge: Duration?
     /// The values of the configs in `replicaSettingNames`, as far as they are known.
     package var replicaSettings: [String: Int] = [:]
-    /// The error that prevented reading these configs from an Apache Kafka broker.
+    /// The error that prevented reading `replicaSettings` from an Apache Kafka broker.
     package var replicaSettingsFailure: String?
 
     package init(id: BrokerID, address: String, isFenced: Bool) {

@@ -1,6 +1,7 @@
 package import Model
 
-/// One failure in a node's stream of failures: a connection, a request or a run of a background task (decision 0518).
+/// One failure that a node has recorded: a failed connection, a failed request or a failed run of a background task
+/// (decision 0518).
 package struct Failure: Hashable, Sendable {
     /// The kind of component that has failed.
     package enum Scope: String, Sendable {
@@ -9,17 +10,18 @@ package struct Failure: Hashable, Sendable {
         case partition
         /// A background task.
         case task
-        /// The application of the dynamic configs. The failure lasts until the node applies the configs again.
+        /// The node could not apply its dynamic configs. The failure lasts until the node applies the configs again.
         case configuration
     }
 
     /// The party that has probably caused a failure.
     package enum Origin: String, Sendable {
         case node
-        /// Either party. For example, a client rejects a certificate if the node has the wrong certificate, and also
-        /// if the client has the wrong truststore.
+        /// Either the node or the client may be at fault. For example, a TLS handshake fails if the node has the wrong
+        /// certificate, and also if the client has the wrong truststore.
         case unknown
-        /// The client, as with a wrong password. A changed setting of the node causes the same failure for all clients.
+        /// The client is probably at fault, for example because of a wrong password. If all clients fail in this way,
+        /// the cause may instead be a changed setting of the node.
         case client
     }
 
@@ -32,11 +34,13 @@ package struct Failure: Hashable, Sendable {
     package var remedy: String?
     /// The client's host, if it is known.
     package var host: String?
-    /// The listener on which working clients show that this failure does not affect every client.
+    /// The listener on which the failure occurred. If that listener still serves other clients, the failure does not
+    /// affect every client.
     package var listener: String?
-    /// The log end offset of the partition. A change of this offset shows that other writes succeed.
+    /// For a failed write, the log end offset of the partition. If this offset changes between two failures, other
+    /// writes have succeeded.
     package var logEnd: Offset?
-    /// False for an administrative request, without which producers and consumers keep working.
+    /// True if the failure can stop producers or consumers. The value is false for an administrative request.
     package var affectsApplications = true
 
     package init(_ scope: Scope, _ name: String, origin: Origin, cause: String) {
@@ -51,15 +55,16 @@ extension ErrorCode {
         .topicAlreadyExists, .offsetMovedToTieredStorage, .throttlingQuotaExceeded,
     ]
 
-    /// The errors with which a client waits for a topic or for a transaction, and the errors that only repeat the state
-    /// of a partition, which the model examines itself.
+    /// The errors that do not count as failures because a client receives them while it waits for a topic or a
+    /// transaction. The set also has the errors that only reflect a partition's state, which other health checks
+    /// report.
     private static let waitErrors: Set<ErrorCode> = [
         .unknownTopicOrPartition, .unknownTopicId, .unstableOffsetCommit, .leaderNotAvailable,
         .replicaNotAvailable,
     ]
 
-    /// The probable origin of this error, or nil if the error is not a failure. The protocol forbids a retry if the
-    /// request itself is unacceptable, so such an error counts as the client's mistake.
+    /// The party that has probably caused this error, or nil if the error does not count as a failure. A non-retriable
+    /// error means that the request itself is unacceptable, so such an error is attributed to the client.
     package var failureOrigin: Failure.Origin? {
         if Self.protocolSteps.contains(self) || Self.waitErrors.contains(self) { return nil }
         return retryPolicy == .fail && self != .unknownServerError ? .client : .unknown

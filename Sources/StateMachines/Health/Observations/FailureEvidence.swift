@@ -1,6 +1,7 @@
-/// The conclusion that an observer may draw from a failed connection or request (docs/design/health.md).
+/// The classification of a failed connection or request by what the failure shows about the server
+/// (docs/design/health.md).
 ///
-/// The nodes relay their failures as text, so this type classifies the text of a failure.
+/// The classification is based on the error text, because nodes report their failures as text.
 package enum FailureEvidence: Hashable, Sendable {
     /// No response arrived in time. The server may be working, because the network or the observer may be slow.
     case timeout

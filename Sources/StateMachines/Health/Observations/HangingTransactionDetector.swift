@@ -23,8 +23,8 @@ package struct HangingTransactionDetector: Sendable {
 
     package init() {}
 
-    /// Records the oldest open transaction of each partition that a loop leads. Each loop calls this method once a
-    /// second.
+    /// Records the oldest open transaction of each partition that one event loop leads. Each event loop calls this
+    /// method once a second.
     package mutating func record(
         _ starts: [(partition: TopicPartition, offset: Offset)], ofLoop index: Int, at now: Instant
     ) {

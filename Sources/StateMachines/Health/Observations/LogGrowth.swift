@@ -1,14 +1,14 @@
 internal import Model
 
-/// The bytes that logs are expected to grow by during the period of the disk forecast, at their recent rates.
+/// The expected growth of a node's logs in bytes during the next `period`, at their recent write rates.
 ///
-/// The free space of a disk falls steadily until the logs reach their retention limits, so the trend alone predicts a
-/// full disk for every new cluster. This type corrects the trend.
+/// The free space of a disk falls steadily until the logs reach their retention limits. Extrapolating the free space
+/// alone would therefore predict a full disk for every new cluster. This type corrects that forecast for retention.
 package struct LogGrowth: Hashable, Sendable {
     /// A disk is reported if it is expected to run out of bytes or inodes within this time.
     static let period = Duration.hours(24)
 
-    /// The bytes that the logs receive.
+    /// The bytes that are expected to be appended to the logs during `period`.
     private var appended = 0.0
     /// The part of `appended` that remains after retention has deleted the old segments.
     private var retained = 0.0
@@ -20,7 +20,10 @@ package struct LogGrowth: Hashable, Sendable {
         let retention: (time: Duration?, bytes: Int64?)
         let segment: (age: Duration, bytes: Int64)
 
-        /// - Parameter retention: The retention limits of the local log. Both are nil if retention deletes nothing.
+        /// Creates the size limits of one log.
+        ///
+        /// - Parameter retention: The time limit and the size limit of the local log. Both are nil if retention deletes
+        ///   nothing.
         package init(
             retention: (time: Duration?, bytes: Int64?), segment: (age: Duration, bytes: Int64)
         ) {
@@ -46,8 +49,8 @@ package struct LogGrowth: Hashable, Sendable {
         retained += other.retained
     }
 
-    /// Returns `capacity` without its estimate if retention stops the growth before the disk is full. Growth that the
-    /// logs do not explain is assumed to continue.
+    /// Returns `capacity`, but without the estimated time until the disk is full if retention will stop the growth
+    /// before that time. Disk usage that grows for other reasons than the logs is assumed to keep growing.
     package func applied(to capacity: Capacity) -> Capacity {
         guard let timeLeft = capacity.timeLeft, timeLeft > .zero, retained < appended else {
             return capacity

@@ -2,21 +2,22 @@ package import InternalRecords
 package import Model
 package import TextFormats
 
-/// A cluster mirror, as one broker of the destination observes it (docs/design/health.md).
+/// The state of a cluster mirror, as one broker of the destination cluster reports it (docs/design/health.md).
 ///
 /// Every broker knows the mirror's name and its coordinator from the metadata. Only the coordinator adds the progress.
 ///
 /// A *cut* is a transactionally consistent set of offsets, to which a failover truncates the mirrored partitions
 /// (decision 0380).
 package struct MirrorObservation: Hashable, Sendable {
-    /// The progress of one mirrored topic. A value is nil if it is unknown, or if the topic has failed over.
+    /// The progress of one mirrored topic. An optional property is nil if its value is unknown, or if the topic has
+    /// failed over.
     package struct Topic: Hashable, Sendable {
         package let name: Identifier
         package let phase: MirrorPhase
         package let partitionCount: Int32
-        /// The reason why the copy has failed, or why the failover was incomplete.
+        /// The reason why mirroring the topic has failed, or why its failover was incomplete.
         package var failure: String?
-        /// The number of the source's offsets that the destination lacks.
+        /// The number of offsets by which the destination topic is behind the source topic.
         package var lag: Int64?
         /// The time since the destination last had all records of the source.
         package var lagTime: Duration?
@@ -29,12 +30,13 @@ package struct MirrorObservation: Hashable, Sendable {
         package var topics: [Topic] = []
         /// The reason why the coordinator cannot reach the source.
         package var sourceFailure: String?
-        /// The conditions that stop the copying, the computation of new cuts or a failover. `Topic.failure` reports the
-        /// failures of individual topics instead.
+        /// The problems that stop the mirror from copying records, from computing new failover offsets (cuts) or from
+        /// failing over. `Topic.failure` reports the failures of individual topics instead.
         package var problems: [String] = []
-        /// The topics that have failed over, and whose former source has records beyond the cut.
+        /// The topics that have failed over, and for which the former source cluster has records beyond the failover
+        /// offsets.
         package var divergedTopics: [Identifier] = []
-        /// The conditions that weaken a guarantee.
+        /// The coordinator's warnings about conditions that do not stop the mirror but weaken one of its guarantees.
         package var warnings: [String] = []
     }
 
@@ -55,7 +57,8 @@ package struct MirrorObservation: Hashable, Sendable {
     /// The longest time since the destination last had all records of a topic.
     package var lagTime: Duration? { activeTopics.compactMap(\.lagTime).max() }
 
-    /// The age of the newest cut. If the topics have different cuts, the oldest of these cuts counts.
+    /// The age of the mirror's newest cut, which is the consistent set of offsets to which a failover truncates the
+    /// topics. If the topics have different cuts, the oldest of these cuts counts.
     package var cutAge: Duration? { activeTopics.compactMap(\.cutAge).max() }
 }
 
@@ -78,7 +81,8 @@ extension MirrorObservation.Topic {
         cutAge = topic.cutAgeMs < 0 ? nil : .milliseconds(topic.cutAgeMs)
         // The lag is unknown if the source is unreachable, because its last known end offsets may be outdated.
         lag = isSourceReachable ? topic.partitions.map(\.lag).total : nil
-        // A partition that is not being copied had all records of the source at the time of the cut.
+        // A negative `lagMs` means that the partition is not being copied. Use the age of the mirror's cut (its
+        // consistent failover offsets) instead, because the partition had all records of the source at that time.
         lagTime = topic.partitions.compactMap { partition -> Duration? in
             partition.lagMs < 0 ? cutAge : .milliseconds(partition.lagMs)
         }.max()
@@ -106,10 +110,11 @@ extension ClusterObservations {
         }
     }
 
-    /// The mirrors in the order of their names, each with its coordinator's progress if that progress was observed.
+    /// The cluster mirrors in the order of their names. Each mirror includes its progress if its coordinator has
+    /// responded.
     ///
-    /// If the observer is a node, the list omits the mirrors that other brokers coordinate, because the metrics of
-    /// those brokers cover these mirrors.
+    /// If a node has collected this state for its own metrics, the list omits the mirrors that other brokers
+    /// coordinate. The metrics of those brokers cover these mirrors.
     package var mirrors: [MirrorObservation] {
         let observed = nodesWithCurrentMetadata.flatMap(\.mirrors).filter {
             observingNode == nil || $0.coordinator == observingNode
@@ -122,7 +127,7 @@ extension ClusterObservations {
 // MARK: - JSON
 
 extension MirrorObservation {
-    /// Parses a node's observation of a mirror. Returns nil if any part is malformed.
+    /// Parses the state of a mirror from a node's health data. Returns nil if any part is malformed.
     init?(_ json: JSONValue) {
         guard let name = json["name"]?.string,
             let coordinator = json.integer("coordinator").flatMap({ Int32(exactly: $0) })
@@ -139,7 +144,7 @@ extension MirrorObservation {
             problems: problems, divergedTopics: diverged.map { Identifier($0) }, warnings: warnings)
     }
 
-    /// The mirror as a node sends it, and as `martlet status` and the console show it.
+    /// The JSON form of the mirror's state. Nodes send this form, and `martlet status` and the web console show it.
     package var json: JSONValue {
         [
             "name": name, "coordinator": coordinator.rawValue,
@@ -153,7 +158,8 @@ extension MirrorObservation {
 }
 
 extension MirrorObservation.Topic {
-    /// The largest partition count that a node may send, which bounds the lists of partitions in the findings.
+    /// The largest partition count that the parser accepts from a node. The limit bounds the lists of partitions in the
+    /// findings.
     private static let partitionCountMax: Int64 = 1_000_000
 
     fileprivate init?(_ json: JSONValue) {

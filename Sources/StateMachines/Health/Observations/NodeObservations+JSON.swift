@@ -41,7 +41,7 @@ extension NodeObservations {
         setAside = SetAsideSummary.all(in: summary)
     }
 
-    /// The observations as a node sends them.
+    /// The JSON form in which a node sends its health data.
     package var json: JSONValue {
         let settings = replicaSettings.sorted { $0.key < $1.key }.map { ($0, $1.jsonValue) }
         return [
@@ -66,7 +66,8 @@ extension NodeObservations {
 }
 
 extension NodeResponse {
-    /// Parses the observations that node `id` has returned.
+    /// Parses the health data that node `id` has returned. The result is `failed` if the data is malformed or belongs
+    /// to another node.
     package init(observations json: JSONValue, of id: BrokerID) {
         guard let node = NodeObservations(json), node.id == id else {
             self = .failed(reason: "the response does not contain valid observations")
@@ -94,7 +95,7 @@ extension NodeResponse {
         return responses
     }
 
-    /// Returns the response of controller `id` as a broker relays it.
+    /// Returns the JSON form in which a broker relays the health data, or the error, of controller `id`.
     package func json(of id: BrokerID) -> JSONValue {
         switch self {
         case .observed(let node): node.json
@@ -249,7 +250,8 @@ extension HangingTransaction {
 }
 
 extension JSONValue {
-    /// The largest time in milliseconds that a node may send, about 35,000 years. Sums of such times cannot overflow.
+    /// The largest time in milliseconds that the parser accepts from a node, about 35,000 years. Sums of such times
+    /// cannot overflow.
     private static let millisecondsMax: Int64 = 1 << 50
 
     func integer(_ name: String) -> Int64? { self[name]?.number?.int64 }

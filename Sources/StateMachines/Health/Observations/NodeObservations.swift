@@ -1,14 +1,17 @@
 package import Model
 
-/// The observations that only a node can make of itself. A broker returns them in a private tagged field of
-/// DescribeLogDirs, and a dedicated controller returns them in the same field of DescribeQuorum.
+/// The health data that a node reports about itself, such as the state of its disks and certificates. A broker returns
+/// the data in a Martlet-specific tagged field of DescribeLogDirs. A dedicated controller returns the data in the same
+/// tagged field of DescribeQuorum.
 package struct NodeObservations: Hashable, Sendable {
-    /// The tagged field that requests the observations, and that carries them as JSON in the response.
+    /// The tag of the field that requests a node's health data. The response carries the data as JSON under the same
+    /// tag.
     package static let tag: UInt32 = 0x4d79
-    /// The tagged field with which a broker relays the observations of the dedicated controllers
+    /// The tag of the field with which a broker relays the health data of the dedicated controllers
     /// (docs/design/health.md).
     package static let controllersTag: UInt32 = 0x4d7a
-    /// The client ID of a node's own console, which connects to that node without using its advertised address.
+    /// The client ID of the web console that runs inside a node. That console connects to its node without using the
+    /// advertised address.
     package static let localConsoleClientID: Identifier = "martlet-node-console"
 
     /// The certificate of a TLS listener.
@@ -16,7 +19,8 @@ package struct NodeObservations: Hashable, Sendable {
         package let listener: String
         /// The earliest expiry among the listener's certificate and the certificates that have signed it.
         package let expiresAt: Timestamp
-        /// The latest start of validity among the certificates that `expiresAt` covers, or nil if it is unknown.
+        /// The latest start of validity among the listener's certificate and the certificates that have signed it, or
+        /// nil if that time is unknown.
         package let validFrom: Timestamp?
         /// The whole period of validity of the certificate that expires at `expiresAt`, or nil if it is unknown.
         package let lifetime: Duration?
@@ -69,7 +73,8 @@ package struct NodeObservations: Hashable, Sendable {
     /// The time since the node has received a request for its metrics, or nil if it has received none since its start.
     package var scrapeAge: Duration?
     package var certificates: [Certificate] = []
-    /// The reason why connections to the broker's advertised address fail, as long as no client has reached the broker.
+    /// The reason why connections to the broker's advertised address fail. The value is set only as long as no client
+    /// has reached the broker.
     package var advertisedAddressFailure: String?
     package var failingRequests: [FailingRequests] = []
     package var failingServices: [FailingService] = []
@@ -80,7 +85,8 @@ package struct NodeObservations: Hashable, Sendable {
     package var setAside: [SetAsideSummary] = []
     package var tieredPartitions: [TieredPartitionStatus] = []
     package var mirrors: [MirrorObservation] = []
-    /// The topics that an incomplete switch of another cluster's mirror has made read-only.
+    /// The topics that are read-only because a mirror is being switched over from this cluster to another cluster, and
+    /// the switch has not completed.
     package var fencedTopics: [Identifier] = []
 
     package init(id: BrokerID, now: Timestamp) { (self.id, self.now) = (id, now) }
@@ -162,7 +168,8 @@ package struct FailingRequests: Hashable, Sendable {
     }
 }
 
-/// A failure that clients keep getting from a node, and that does not concern a particular partition.
+/// A failure that keeps affecting the clients of a node and that does not concern a particular partition, such as an
+/// unavailable coordinator.
 package struct FailingService: Hashable, Sendable {
     package enum Kind: String, CaseIterable, Sendable {
         /// The broker responds that a coordinator is unavailable or is still loading.
@@ -177,10 +184,11 @@ package struct FailingService: Hashable, Sendable {
     package let cause: String
 }
 
-/// A node's summary of its set-aside, lost, missing or corrupt records that have the same impact
-/// (docs/design/replication.md).
+/// One line of a node's summary of the records that are set aside, lost, missing or corrupt. Each line covers the
+/// entries that have the same `impact` (docs/design/replication.md).
 package struct SetAsideSummary: Hashable, Sendable {
-    /// `committed`, `possibly-committed`, `no-loss`, `lost`, `missing`, `corrupt` or `unconfirmed`.
+    /// The category of the affected records: `committed`, `possibly-committed`, `no-loss`, `lost`, `missing`, `corrupt`
+    /// or `unconfirmed`.
     package let impact: String
     package let entries: Int
     package let bytes: Int64
@@ -205,14 +213,16 @@ package struct SetAsideSummary: Hashable, Sendable {
 
     var line: String { "\(impact)\t\(entries)\t\(bytes)\t\(examples)" }
 
-    /// The partitions that the examples name. A node names only its first few entries.
+    /// The partitions that appear in `examples`. The list can be incomplete, because a node describes only its first
+    /// few entries.
     var partitions: [TopicPartition] {
         examples.split(separator: ",").compactMap { example in
             example.split(separator: " ").first.flatMap { TopicPartition(parsing: String($0)) }
         }
     }
 
-    /// True for the line with which a broker reports that its deletions are suspended until a quorum recovery is
-    /// confirmed (docs/design/quorum.md). In that line, `entries` is the number of log directories with a pending scan.
+    /// True if this line reports that the broker deletes no records until a quorum recovery is confirmed
+    /// (docs/design/quorum.md). In such a line, `entries` is the number of log directories that the broker has not
+    /// scanned yet.
     var reportsDeletionHold: Bool { impact == "unconfirmed" }
 }

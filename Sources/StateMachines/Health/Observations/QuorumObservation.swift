@@ -41,7 +41,8 @@ package struct QuorumObservation: Sendable {
             lastCaughtUp: Timestamp
         ) {
             (self.id, self.directoryID, self.logEnd) = (id, directoryID, logEnd)
-            // Clamp negative times to `.none` (-1), because a lower value from a server could overflow a subtraction.
+            // Clamp negative timestamps to `.none` (-1). A very negative timestamp from a server could otherwise
+            // overflow a subtraction.
             (self.lastFetch, self.lastCaughtUp) = (max(lastFetch, .none), max(lastCaughtUp, .none))
         }
     }
@@ -49,8 +50,8 @@ package struct QuorumObservation: Sendable {
     /// The time without a fetch after which a replica is considered absent. A running replica fetches at least every
     /// 500 ms.
     package static let fetchTimeout = Duration.milliseconds(1_500)
-    /// If the leader has received no fetch from a node for this time, the node counts as having stopped working. A node
-    /// on an overloaded machine can exceed `fetchTimeout` although it works.
+    /// The time without a metadata fetch after which a node counts as having stopped working. This limit is longer than
+    /// `fetchTimeout`, which a working node on an overloaded machine can exceed.
     private static let silenceMax = Duration.seconds(5)
     /// How long a fetching voter may stay behind the high watermark before it no longer counts as active.
     private static let lagTimeout = Duration.seconds(5)
@@ -87,7 +88,7 @@ package struct QuorumObservation: Sendable {
         timeSinceFetch(of: replica).map { $0 <= Self.fetchTimeout } ?? false
     }
 
-    /// Returns true if the leader has received no fetch from the node for a long time.
+    /// Returns true if the quorum leader has received no fetch from the node for more than `silenceMax`.
     func isSilent(_ id: BrokerID) -> Bool {
         timeSinceFetch(ofNode: id).map { $0 > Self.silenceMax } ?? false
     }

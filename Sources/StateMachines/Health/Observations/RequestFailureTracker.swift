@@ -1,20 +1,21 @@
 package import Model
 
-/// The record of the writes, reads and coordinator requests that keep failing because of the node. These failures
-/// count however few clients they affect. `SustainedFailureTracker` covers all other failures.
+/// A tracker of the writes, reads and coordinator requests that keep failing because of the broker. The health checks
+/// report these failures even if they affect only one client. `SustainedFailureTracker` covers all other failures.
 ///
-/// A *streak* is a series of failures of the same kind, such as writes to one partition, without a long gap.
-/// Clients retry their requests, so a streak ends by itself when the requests succeed. Successful requests therefore
-/// need no bookkeeping.
+/// A *streak* is a series of failures of the same kind, such as writes to one partition, without a long gap. Clients
+/// retry their requests, so a streak ends by itself when the requests succeed. Successful requests therefore need no
+/// bookkeeping.
 package struct RequestFailureTracker: Sendable {
-    /// The longest gap between two failures of one streak.
+    /// The longest time between two failures that still count as one continuous series of failures.
     static let gapMax = Duration.seconds(10)
-    /// The longest gap between two failures of a coordinator. It is short, because clients look for a coordinator about
-    /// once a second, and two failovers must not count as one streak.
+    /// The longest time between two coordinator errors that still count as one continuous series. The time is short, so
+    /// that two separate failovers do not count as one series. Clients look for a coordinator about once a second.
     static let coordinatorGapMax = Duration.seconds(3)
-    /// The time for which a streak is still reported after its latest failure.
+    /// How long a series of failures is still reported after its latest failure.
     static let reportedAgeMax = Duration.seconds(3)
-    /// The maximum number of streaks that are tracked at the same time. Further partitions are ignored.
+    /// The maximum number of series of failures that are tracked at the same time. Failures in further partitions are
+    /// ignored.
     static let streaksMax = 1_000
 
     /// The throttle time from which a client counts as blocked. It equals the default request timeout of clients.
@@ -33,7 +34,7 @@ package struct RequestFailureTracker: Sendable {
 
     private var streaks: [Key: Streak] = [:]
     private var coordinatorStreak: Streak?
-    /// Among the recorded throttles of at least `blockingThrottleTime`, the throttle that ends last.
+    /// The quota throttle that ends last, among the recorded throttles that last at least `blockingThrottleTime`.
     private var throttle: (end: Instant, failure: FailingService)?
     /// For each event loop index, the high watermarks of the partitions that the loop leads and that have uncommitted
     /// records.
@@ -76,8 +77,8 @@ package struct RequestFailureTracker: Sendable {
     /// Discards the recorded throttle, because its quota may no longer exist.
     package mutating func quotasChanged() { throttle = nil }
 
-    /// Returns the failures that are still in progress: the streak of coordinator errors, and the throttle that blocks
-    /// a client.
+    /// Returns the ongoing failures that concern no particular partition: repeated coordinator errors, and a quota
+    /// throttle that blocks a client.
     package func failingServices(at now: Instant) -> [FailingService] {
         let throttled = throttle.flatMap { now < $0.end ? [$0.failure] : nil } ?? []
         let failing = currentCoordinatorStreak(at: now).map {
@@ -86,9 +87,11 @@ package struct RequestFailureTracker: Sendable {
         return (failing ?? []) + throttled
     }
 
-    /// Records the high watermarks of the leaders that have uncommitted records. Each loop calls this method once a
-    /// second. A high watermark that has not moved since the previous call counts as a failed write, because producers
-    /// with `acks=all` receive no response meanwhile.
+    /// Records the high watermarks of the partitions that one event loop leads and that have uncommitted records. Each
+    /// event loop calls this method once a second.
+    ///
+    /// A high watermark that has not moved since the previous call counts as a failed write, because producers with
+    /// `acks=all` receive no response meanwhile.
     package mutating func recordUncommitted(
         _ highWatermarks: [(partition: TopicPartition, offset: Offset)], ofLoop index: Int,
         at now: Instant
@@ -108,7 +111,7 @@ package struct RequestFailureTracker: Sendable {
         }
     }
 
-    /// Returns the streaks that are still in progress, sorted by partition.
+    /// Returns the reads and writes that are still failing repeatedly, sorted by partition.
     package func failingRequests(at now: Instant) -> [FailingRequests] {
         streaks.filter { now - $1.latest <= Self.reportedAgeMax }.map { key, streak in
             FailingRequests(

@@ -1,6 +1,7 @@
 package import Model
 
-/// Failures of one listener, API, partition or task that are frequent and lasting enough for a finding.
+/// A series of failures of one listener, API, partition or background task. The failures are frequent enough, and have
+/// lasted long enough, for the health checks to report them.
 package struct SustainedFailure: Hashable, Sendable {
     package let scope: Failure.Scope
     package let name: String
@@ -12,23 +13,28 @@ package struct SustainedFailure: Hashable, Sendable {
     package var isOutage = false
 }
 
-/// The state machine that decides which failures of a node are sustained, whatever their cause (decision 0518).
+/// The state machine that decides which of a node's failures have lasted long enough to be reported, whatever their
+/// cause (decision 0518).
 ///
-/// Failures with the same scope, name and origin form a *streak* as long as they recur and make up the share of the
-/// attempts that their origin requires. The tracker counts attempts only for the components that have a streak.
+/// Recurring failures with the same scope, name and origin form a *streak*. The failures of a streak must make up a
+/// minimum share of all attempts, and that share depends on the origin. The tracker counts attempts only for the
+/// components that have a streak.
 package struct SustainedFailureTracker: Sendable {
-    /// The time and the number of failures from which a streak is sustained. A failover takes less time.
+    /// How long a series of failures must last before it is reported. A normal failover takes less time. The series
+    /// must also have at least `countMin` failures.
     static let durationMin = Duration.seconds(10)
     static let countMin = 3
-    /// The share of the attempts from which almost every attempt counts as failed.
+    /// The share of failed attempts at or above which a component counts as failing almost completely.
     static let totalShare = 0.9
-    /// The number of hosts from which a failure is no longer attributed to a single client.
+    /// The number of distinct client hosts at or above which a failure is no longer attributed to a single client.
     static let hostsMin = 3
-    /// The time after its latest Produce or Fetch request for which a listener counts as serving clients.
+    /// How long a listener counts as serving clients after its latest Produce or Fetch request.
     static let servingTime = Duration.seconds(10)
-    /// The maximum number of streaks in each scope. Further failures are ignored until a streak has ended.
+    /// The maximum number of series of failures that are tracked for each `Failure.Scope`. Further failures are ignored
+    /// until a series has ended.
     static let streaksMax = 100
-    /// The maximum number of characters of a cause. The limit is needed because a cause can quote a client.
+    /// The maximum length of a failure's cause, in characters. The limit is needed because a cause can contain text
+    /// that a client has sent.
     static let causeLengthMax = 400
 
     fileprivate struct Key: Hashable {
@@ -43,7 +49,8 @@ package struct SustainedFailureTracker: Sendable {
         var count = 0
         var hosts: Set<String> = []
         var share: RecentShare
-        /// The failed requests that `recordRequests` has not received yet. They must not count as successes then.
+        /// The number of failed requests that are already recorded as failures, but that `recordRequests` has not
+        /// counted yet. `recordRequests` subtracts this number, so that these requests do not also count as successes.
         var uncountedRequests = 0
     }
 
@@ -89,7 +96,8 @@ package struct SustainedFailureTracker: Sendable {
         servedAt[listener] = now
     }
 
-    /// Discards the failures of the dynamic configs. The node logs the remaining failures when it applies the configs.
+    /// Discards the recorded failures to apply dynamic configs. If a config still fails, the node logs that failure
+    /// again when it applies the changed configs.
     package mutating func configsChanged() { streaks[.configuration] = nil }
 
     private mutating func addAttempts(
@@ -138,7 +146,7 @@ extension SustainedFailureTracker.Streak {
         (failure.scope.rawValue, failure.name, failure.origin.rawValue)
     }
 
-    /// Returns true if the latest failure is recent enough for the streak to continue.
+    /// Returns true if the latest failure is so recent that this series of failures counts as ongoing.
     fileprivate func isCurrent(at now: Instant) -> Bool {
         switch failure.scope {
         // librdkafka waits for up to 15 s before it connects again.
@@ -156,7 +164,8 @@ extension SustainedFailureTracker.Streak {
         }
     }
 
-    /// True if the failures have lasted long enough. An error of a task or of the configs counts at once.
+    /// True if the failures are frequent enough, and have lasted long enough, to be reported. A failure that the node
+    /// itself has caused counts at once, unless it is a failed connection.
     fileprivate var isSustained: Bool {
         if failure.origin == .node, failure.scope != .listener { return true }
         return hasRequiredShare && count >= SustainedFailureTracker.countMin

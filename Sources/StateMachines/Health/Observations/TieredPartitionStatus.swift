@@ -85,7 +85,7 @@ package struct TieredPartitionStatus: Hashable, Sendable {
 }
 
 extension TieredPartitionStatus: JSONConvertible {
-    /// The status in the format that `init` parses.
+    /// The status as the JSON that a broker sends, and that `init` parses.
     var wireValue: JSONValue {
         jsonValue.merging([
             "topic": partition.topic, "partition": partition.partition,

@@ -1,15 +1,16 @@
 internal import Model
 
-/// The pure function from the observations of a cluster to the requirements for production that the cluster lacks.
+/// The checklist that determines which requirements for production a cluster does not meet. The checklist performs no
+/// I/O.
 ///
-/// A requirement is met only if it was observed on every node. A shortcoming on any node makes the requirement
-/// missing. Otherwise, a node that could not be observed makes the requirement unverified.
+/// A requirement is met only if every node was observed to meet it. If any node violates the requirement, its state is
+/// `missing`. Otherwise, if a node could not be observed, its state is `unverified`.
 package struct ProductionChecklist {
     /// The number of replicas, and of racks, with which a cluster keeps accepting writes after one of them has failed.
     private static let replicasMin = 3
-    /// The maximum age of the newest restore point. The alert `MartletBackupBehind` has the same limit.
+    /// The maximum age of the backup's newest restore point. The alert `MartletBackupBehind` has the same limit.
     private static let restorePointAgeMax = Duration.minutes(5)
-    /// The maximum time since a node was scraped. Prometheus treats older samples as stale.
+    /// The maximum time since a node's metrics were last scraped. Prometheus treats older samples as stale.
     private static let scrapeAgeMax = Duration.minutes(5)
     private static let replicationMinimums = [
         ("default.replication.factor", replicasMin), ("min.insync.replicas", replicasMin - 1),
@@ -20,7 +21,7 @@ package struct ProductionChecklist {
         ("share.coordinator.state.topic.min.isr", replicasMin - 1),
     ]
 
-    /// The evidence about one requirement.
+    /// The observed violations of one production requirement, and the parts of the cluster that could not be checked.
     private struct Evidence {
         var shortcomings: [String] = []
         var unknowns: [String] = []
@@ -47,7 +48,8 @@ package struct ProductionChecklist {
     private func evidence(for requirement: ProductionGap.Requirement) -> Evidence {
         switch requirement {
         case .encryption:
-            // A broker's configs also have the protocol of a dedicated controller's listener.
+            // Include `controller.listener.names`, because a broker's configs also show the security protocol of a
+            // dedicated controller's listener.
             examineConfigs { configs in
                 ListenerSecurity.all(
                     listedIn: "listeners", "controller.listener.names", of: configs
@@ -69,7 +71,7 @@ package struct ProductionChecklist {
         }
     }
 
-    /// Collects the shortcomings that `examine` finds in the configs of each broker.
+    /// Applies `examine` to the configs of each broker, and collects the violations that the function returns.
     ///
     /// - Parameter appliesToControllers: True if the requirement also depends on the configs of dedicated controllers,
     ///   which a broker cannot describe.
@@ -169,7 +171,7 @@ package struct ProductionChecklist {
     }
 }
 
-/// Statements about nodes, in which a statement that applies to several nodes appears only once.
+/// A collection of messages about nodes. A message that applies to several nodes is listed once, with all their IDs.
 private struct NodeStatements {
     private var nodes: [String: [BrokerID]] = [:]
 

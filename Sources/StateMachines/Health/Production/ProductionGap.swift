@@ -2,8 +2,8 @@ package import TextFormats
 
 /// A requirement for production that a cluster does not meet, or that could not be verified.
 ///
-/// A gap is not a `HealthFinding` and never affects the verdict, because a cluster for development is healthy without
-/// meeting these requirements.
+/// An unmet requirement is not a `HealthFinding` and never affects the health verdict, because a development cluster is
+/// healthy without meeting these requirements.
 package struct ProductionGap: Hashable, Sendable {
     package enum Requirement: String, CaseIterable, Sendable {
         case encryption, authentication, authorizer, racks, replication, backup, monitoring

@@ -11,11 +11,13 @@ package struct ProductionObservations: Sendable {
 
     /// The result of requesting the status of the backup that the brokers name in `console.backup.url`.
     package enum Backup: Sendable {
-        /// No broker names a backup. A backup may run nevertheless, because a backup is an ordinary client.
+        /// No broker has `console.backup.url`. A backup process may be running anyway, because that process is an
+        /// ordinary client.
         case notNamed
         case failed(url: String, reason: String)
-        /// `pointAge` is the age of the newest restore point, or nil if the backup has no point. `problem` describes a
-        /// damaged object, or a failure since the newest complete point.
+        /// The backup process has responded. `pointAge` is the age of its newest restore point, or nil if it has no
+        /// restore point. `problem` describes a damaged backup object, or a failure since the newest complete restore
+        /// point.
         case running(url: String, pointAge: Duration?, problem: String?)
     }
 

@@ -1,23 +1,26 @@
 public import Model
 
-/// The description of what a log must contain (decision 0300). The manifest *claims* a part of a segment by listing the
-/// spans of that part. The *synced point* is the end of the last claimed span.
+/// The description of the segments and batches that a log must contain, with which recovery detects lost data (decision
+/// 0300).
 ///
-/// The manifest claims only synced bytes. The log adds a claim after it has synced the bytes, and withdraws a claim
-/// durably before it changes them. A crash can therefore leave a log with more than its manifest claims, but never with
-/// less.
+/// The manifest lists *spans*, which are runs of batches in one segment. To *claim* a span is to state that the log has
+/// these batches on disk. The *synced point* is the end of the last claimed span.
+///
+/// The log claims bytes only after it has synced them, and durably withdraws a claim before it changes these bytes. A
+/// crash can therefore leave a log with more data than its manifest claims, but never with less.
 public struct LogManifest: Hashable, Sendable {
     public var head: ManifestHead
-    /// All spans of the stored body, including the spans that are no longer claimed.
+    /// The older runs of batches (`LogSpan`), which the manifest file stores outside its fixed-size head. The array
+    /// also has the spans that the manifest no longer requires. `head.body.claimed` selects the required spans.
     public private(set) var body: [LogSpan] = []
 
-    /// Creates a manifest without a body.
+    /// Creates the manifest of an empty log that starts at `segment`.
     public init(logID: LogIdentity, startingAt segment: Offset) {
         head = ManifestHead(logID: logID, startingAt: segment)
     }
 
-    /// Combines a head with its body. If `body` is nil because it is damaged, the manifest claims only the segments
-    /// that the head describes.
+    /// Creates a manifest from the two parts of its file: the fixed-size head and the body with the older spans. If
+    /// `body` is nil because it is damaged, the manifest covers only the segments that the head describes.
     public init(head: ManifestHead, body: [LogSpan]?) {
         self.head = head
         if let body, body.count == head.body.spanCount {
@@ -25,21 +28,22 @@ public struct LogManifest: Hashable, Sendable {
             if Self.areOrdered(spans) { return }
         }
         dropBody()
-        // The earlier spans of the head's first segment may have been in the dropped body. The head's first span would
-        // then seem to cover their batches too, so it becomes unverified.
+        // The dropped body may have described the start of the segment in which the head's first span lies. That span
+        // would now seem to begin at the start of the segment, so mark the span as unverified.
         if head.recentSpans[0].end.position > 0 { self.head.recentSpans[0].kind = .unverified }
     }
 
-    /// The claimed spans in ascending order.
+    /// The runs of batches that the log must contain according to this manifest, in ascending order.
     public var spans: [LogSpan] { body[head.body.claimed] + head.recentSpans }
 
-    /// The end of the last claimed span of the body, or nil if the body has no claimed span.
+    /// The end of the last required run of batches in the manifest's body, or nil if the body has no such run.
     public var bodyEnd: LogPoint? { body[head.body.claimed].last?.end }
 
-    /// Moves the synced point to the end of `last`, which may be below the previous synced point. If the head has no
-    /// space for all spans, the synced point stays behind until the body is replaced.
+    /// Records that the log is synced up to the end of the span `last`. That point may be below the previous synced
+    /// point. If the manifest's head has no space for all new spans, the recorded point lags behind until the body is
+    /// rewritten.
     ///
-    /// - Parameter earlier: Returns the log's spans that end after a point and before the end of `last`.
+    /// - Parameter earlier: Returns the log's spans that end after the given point and before the end of `last`.
     public mutating func claim(upTo last: LogSpan, earlier: (_ after: LogPoint?) -> [LogSpan]) {
         removeBodySpans { !$0.end.precedes(last.end) }
         head.lastSyncedSegment = max(head.lastSyncedSegment, last.end.segment)
@@ -49,26 +53,30 @@ public struct LogManifest: Hashable, Sendable {
         head.unlistedEnd = max(head.unlistedEnd, last.end.offset)
     }
 
-    /// Withdraws the claims on the segments below `segment`. Call `claim` afterwards.
+    /// Removes the segments below `segment` from the data that the manifest requires the log to have. Call `claim`
+    /// afterwards to update the manifest's head.
     public mutating func withdraw(below segment: Offset) {
         let claimed = head.body.claimed
         let count = body[claimed].prefix { $0.end.segment < segment }.count
         head.body.claimed = claimed.lowerBound + count..<claimed.upperBound
     }
 
-    /// Removes the last spans of the body, as long as they satisfy `isRemoved`. Call `claim` afterwards.
+    /// Removes spans from the end of the manifest's body, for as long as they satisfy `isRemoved`. Call `claim`
+    /// afterwards to update the manifest's head.
     public mutating func removeBodySpans(where isRemoved: (LogSpan) -> Bool) {
         while let last = body[head.body.claimed].last, isRemoved(last) {
             head.body.claimed = head.body.claimed.dropLast()
         }
     }
 
-    /// Switches to a new body, which must be durable. Call `claim` afterwards.
+    /// Replaces the manifest's body, which holds the older spans. The new body must already be durable. Call `claim`
+    /// afterwards to update the manifest's head.
     public mutating func replaceBody(_ spans: [LogSpan], at reference: ManifestHead.BodyReference) {
         (body, head.body) = (spans, reference)
     }
 
-    /// Forgets the body. Call `claim` afterwards.
+    /// Discards the manifest's body, which holds the older spans. Call `claim` afterwards to update the manifest's
+    /// head.
     public mutating func dropBody() { replaceBody([], at: ManifestHead.BodyReference()) }
 
     /// Returns true if the positions and the offsets of the spans ascend.

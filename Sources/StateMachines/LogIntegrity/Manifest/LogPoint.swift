@@ -26,8 +26,8 @@ public struct LogPoint: Hashable, Sendable {
     }
 }
 
-/// The identity of one copy of a log. It survives renames of the log's directory, and a new log of the same partition
-/// has another ID.
+/// The identity of one copy of a log. The ID survives renames of the log's directory. A new log of the same partition
+/// has a different ID.
 public struct LogIdentity: Hashable, Sendable {
     public let uuid: UUID
 

@@ -5,12 +5,14 @@ public import Records
 /// A run of batches in one segment. A span starts where the previous span of its segment ends.
 ///
 /// The CRC of a batch covers neither its base offset nor its leader epoch, and a transaction index has no checksum. The
-/// span holds the values that verify them.
+/// span stores the values with which these offsets, epochs and index entries can be verified.
 public struct LogSpan: Hashable, Sendable {
     public enum Kind: Hashable, Sendable {
-        /// Batches of one leader epoch without an offset gap. Each base offset therefore follows from the span's start.
+        /// Batches of one leader epoch without an offset gap. The base offset of each batch can therefore be computed
+        /// from the start of the span.
         case consecutive(LeaderEpoch)
-        /// Batches with offset gaps, and the sum of their `LogSpan.digest(of:)` values.
+        /// Batches with offset gaps, for example after compaction. `digest` is the sum of the batches'
+        /// `LogSpan.digest(of:)` values.
         case sparse(digest: UInt64)
         /// Batches that this broker has not verified yet, for example because Apache Kafka wrote them.
         case unverified
@@ -18,7 +20,8 @@ public struct LogSpan: Hashable, Sendable {
         case missing
     }
 
-    /// The size in bytes at which a sparse span ends. It bounds the headers that a read must verify.
+    /// The maximum size in bytes of a span with offset gaps. The limit bounds the number of batch headers that a read
+    /// must verify against the span's digest.
     static let sparseBytesMax = 4 << 20
 
     public var kind: Kind
@@ -36,7 +39,7 @@ public struct LogSpan: Hashable, Sendable {
         self.init(.consecutive(.none), end: LogPoint(startOf: segment))
     }
 
-    /// Returns a hash of the two fields of a batch that its CRC does not cover.
+    /// Returns a hash of a batch's base offset and partition leader epoch, which the batch's CRC does not cover.
     public static func digest(of batch: RecordBatchHeader) -> UInt64 {
         mix(mix(1, batch.baseOffset.rawValue), Int64(batch.partitionLeaderEpoch.rawValue))
     }
@@ -56,7 +59,7 @@ public struct LogSpan: Hashable, Sendable {
     }
 }
 
-/// A span together with the point at which it starts.
+/// A run of batches in one segment (`LogSpan`), together with the point at which the run starts.
 public struct LocatedSpan: Hashable, Sendable {
     public let start: LogPoint
     public let end: LogPoint
@@ -65,17 +68,18 @@ public struct LocatedSpan: Hashable, Sendable {
     public var bytes: Range<Int> { start.position..<end.position }
     public var offsets: Range<Offset> { start.offset..<end.offset }
 
-    /// The leader epoch of all batches if the span is consecutive, and nil otherwise.
+    /// The leader epoch that all batches of the span share, or nil unless the span's kind is `consecutive`.
     public var epoch: LeaderEpoch? {
         if case .consecutive(let epoch) = kind { epoch } else { nil }
     }
 
-    /// The digest of all batches if the span is sparse, and nil otherwise.
+    /// The hash of the base offsets and leader epochs of the span's batches, or nil unless the span's kind is `sparse`.
     public var digest: UInt64? {
         if case .sparse(let digest) = kind { digest } else { nil }
     }
 
-    /// Returns true if `batch` may start at `point`, which must be in this span. The digest is not checked.
+    /// Returns true if the offsets, the size and the leader epoch of `batch` are consistent with this span, given that
+    /// the batch starts at `point`. `point` must be in this span. This method does not check the span's digest.
     public func permits(_ batch: RecordBatchHeader, at point: LogPoint) -> Bool {
         guard batch.baseOffset >= point.offset, batch.nextOffset <= end.offset,
             point.position + batch.sizeInBytes <= end.position
@@ -85,7 +89,7 @@ public struct LocatedSpan: Hashable, Sendable {
     }
 }
 
-/// The spans of one segment, in ascending order. There is always at least one span.
+/// The runs of batches (`LogSpan`) that make up one segment, in ascending order. There is always at least one span.
 public struct SegmentSpans: Hashable, Sendable {
     public private(set) var all: [LogSpan]
 
@@ -100,7 +104,7 @@ public struct SegmentSpans: Hashable, Sendable {
     /// The digest of the segment's transaction index.
     public var abortedDigest: UInt64 { all.reduce(0) { $0 &+ $1.abortedDigest } }
 
-    /// True if a span has not been verified yet.
+    /// True if the segment has batches whose offsets and leader epochs this broker has not verified yet.
     public var hasUnverified: Bool { all.contains { $0.kind == .unverified } }
 
     /// Returns the span that contains the byte at `position`, or nil if the spans end before that byte.
@@ -132,7 +136,7 @@ public struct SegmentSpans: Hashable, Sendable {
 
     // MARK: Changing the spans
 
-    /// Adds the batch that follows the last span.
+    /// Extends the spans by a batch that was appended to the segment.
     public mutating func append(_ batch: RecordBatchHeader) {
         let index = all.count - 1
         let next = LogPoint(
@@ -154,7 +158,7 @@ public struct SegmentSpans: Hashable, Sendable {
         }
     }
 
-    /// Adds the bytes between the last span and `point` as an unverified span.
+    /// Extends the spans up to `point`, and marks the added batches as not yet verified.
     public mutating func appendUnverified(upTo point: LogPoint) {
         if point.position > end.position { add(.unverified, upTo: point) }
     }
@@ -164,10 +168,10 @@ public struct SegmentSpans: Hashable, Sendable {
         all.append(LogSpan(kind, end: point))
     }
 
-    /// Ends the spans at `point`. The caller must then call `setAborted`.
+    /// Truncates the spans at `point`. The caller must then call `setAborted`.
     ///
-    /// - Parameter removedDigest: The digest of the batches between `point` and the end of its span. If it is nil, a
-    ///   shortened sparse span becomes unverified.
+    /// - Parameter removedDigest: The digest of the removed batches between `point` and the end of the span that
+    ///   contains `point`. If the value is nil and that span has offset gaps, the span becomes unverified.
     public mutating func truncate(to point: LogPoint, removedDigest: UInt64?) {
         guard let span = span(at: point.position) else { return }
         all.removeSubrange(index(at: point.position)...)
@@ -181,14 +185,15 @@ public struct SegmentSpans: Hashable, Sendable {
         if all.isEmpty { all = [LogSpan(emptyAt: point.segment)] }
     }
 
-    /// Adds a new entry of the transaction index to the digest of its span.
+    /// Adds an aborted transaction to the digest of the span that contains the transaction's abort marker.
     public mutating func addAborted(_ transaction: AbortedTransaction) {
         let index = all.firstIndexAfter { $0.end.offset > transaction.lastOffset }
         guard index < all.count else { return }
         all[index].abortedDigest &+= LogSpan.digest(of: CollectionOfOne(transaction))
     }
 
-    /// Replaces the digests of the transaction index. Entries beyond the last span are ignored.
+    /// Recomputes each span's digest of aborted transactions from the entries of the transaction index. Entries beyond
+    /// the last span are ignored.
     public mutating func setAborted(_ transactions: [AbortedTransaction]) {
         for index in all.indices { all[index].abortedDigest = 0 }
         for transaction in transactions { addAborted(transaction) }

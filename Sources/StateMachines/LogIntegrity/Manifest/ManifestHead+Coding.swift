@@ -1,7 +1,7 @@
 public import Bytes
 internal import Model
 
-/// The encoding of the head. All integers are big-endian, and an absent offset is -1.
+/// The binary encoding of a log manifest's head. All integers are big-endian, and an absent offset is -1.
 extension ManifestHead {
     /// The format version. A manifest with another version is ignored.
     private static let version: Int8 = 0
@@ -29,7 +29,8 @@ extension ManifestHead {
         }
         writer.int8(Int8(recentSpans.count))
         for span in recentSpans { span.encode(to: &writer) }
-        // These fields were added later. The zeros that pad an older head decode as their default values.
+        // These fields were added to the format later. In a head that was written without them, the zero padding
+        // decodes as their default values.
         writer.int64(unconfirmedOffsets?.lowerBound.rawValue ?? 0)
         writer.int64(unconfirmedOffsets?.upperBound.rawValue ?? 0)
         writer.uint64(journalDirectory.uuid.high)
@@ -40,7 +41,7 @@ extension ManifestHead {
         return writer.finish()
     }
 
-    /// Decodes a head. Bytes after its end are ignored.
+    /// Decodes the head of a log manifest. Trailing bytes are ignored.
     public init(decoding bytes: SharedBytes) throws(DecodeError) {
         var reader = ByteReader(bytes)
         let version = try reader.int8()
@@ -90,7 +91,8 @@ extension ManifestHead.BodyReference {
         claimed = first..<end
     }
 
-    /// Encodes a body, and returns it with a reference that claims all of its spans. The position is zero.
+    /// Encodes `spans` as the body of a manifest. Returns the bytes, and a reference that selects all these spans. The
+    /// reference's file position is still zero.
     public static func encode(_ spans: [LogSpan]) -> (reference: Self, bytes: SharedBytes) {
         var writer = ByteWriter(capacity: spans.count * LogSpan.encodedSize)
         for span in spans { span.encode(to: &writer) }
@@ -101,7 +103,7 @@ extension ManifestHead.BodyReference {
         return (reference, bytes)
     }
 
-    /// Decodes the body to which this value refers. Returns nil if the body is damaged.
+    /// Decodes the spans in the manifest body to which this value refers. Returns nil if the body is damaged.
     public func decode(_ body: SharedBytes) -> [LogSpan]? {
         guard spanCount > 0 else { return [] }
         guard body.count == bytes.count, body.crc32c(0..<body.count) == checksum else { return nil }

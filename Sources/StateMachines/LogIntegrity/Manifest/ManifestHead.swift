@@ -1,9 +1,9 @@
 public import Model
 
-/// The part of a manifest that fits into one disk sector, and is therefore changed atomically and without new disk
-/// space.
+/// The part of a log's manifest that fits into one disk sector. The head can therefore be overwritten atomically, and
+/// without allocating disk space.
 public struct ManifestHead: Hashable, Sendable {
-    /// The maximum number of spans in the head.
+    /// The maximum number of runs of batches (`LogSpan`) that fit into the manifest's head.
     public static let spansMax = 7
 
     /// The location of the body, which holds the older spans, in the manifest file.
@@ -11,7 +11,8 @@ public struct ManifestHead: Hashable, Sendable {
         public var position = 0
         public var spanCount = 0
         public var checksum: UInt32 = 0
-        /// The indexes of the body's spans that are still claimed.
+        /// The indexes of the body's spans that the log must still contain. The other spans describe deleted or
+        /// truncated batches.
         public var claimed = 0..<0
 
         public init() {}
@@ -21,12 +22,13 @@ public struct ManifestHead: Hashable, Sendable {
     }
 
     public var logID: LogIdentity
-    /// The number of times that the log was truncated or restarted. Within one generation, a log only grows.
+    /// The number of times that the log was truncated, or was emptied and restarted at a new offset. While this number
+    /// stays the same, the log only grows.
     public var generation: Int64 = 0 {
         didSet { lastSyncedSegment = .zero }
     }
-    /// The base offset of the last segment that the synced point has reached in this generation. `syncedPoint` can fall
-    /// behind this segment while the head has no space for all spans.
+    /// The base offset of the last segment that a sync has reached since the log was last truncated. `syncedPoint` can
+    /// lag behind this segment while the manifest's head has no space for all new spans.
     public var lastSyncedSegment = Offset.zero
     /// The earliest offset that consumers may read.
     public var startOffset = Offset.zero
@@ -34,32 +36,37 @@ public struct ManifestHead: Hashable, Sendable {
     public var isTiered = false
     /// True if the partition had other replicas when this replica last received its assignment.
     public var hasOtherReplicas = false
-    /// True if the recovery point checkpoint may predate a truncation, and therefore proves nothing.
+    /// True if the log may have been truncated after the recovery point was checkpointed. The checkpoint then does not
+    /// prove that any record is durable.
     public var isRecoveryPointStale = false
     /// True if the log may lack tombstones or transaction markers that the leader's compaction had already removed.
     public var needsRebuild = false
-    /// The end offset of the last appended batch that follows an offset gap, or zero if there is no such batch. It is
-    /// stored before the batch is written, so it also covers batches that no span describes yet.
+    /// The end offset of the last appended batch that follows an offset gap, or zero if there is no such batch. The log
+    /// stores this value before it writes the batch, so recovery accepts the gap even if the manifest does not list the
+    /// batch yet.
     public var gapEnd = Offset.zero
-    /// The offset below which recovery accepts every offset gap, even if no span describes the batches.
+    /// The offset below which recovery accepts every offset gap as valid, even if the manifest does not list the
+    /// batches around the gap.
     public var unlistedEnd = Offset.zero
-    /// The offsets whose segments a compaction or a repair may have replaced. Recovery ignores the spans of these
-    /// segments.
+    /// The offset range whose segments a compaction or a repair may have replaced. Recovery does not compare these
+    /// segments with the manifest.
     public var swapRange: Range<Offset>?
-    /// The offsets in which recovery has accepted gaps between segments without a manifest. The value is nil once
-    /// another replica has confirmed these gaps.
+    /// The offset range with gaps between segments that recovery had to accept without a manifest. Each gap may come
+    /// from compaction or from a lost segment. The value becomes nil once a comparison with another replica has shown
+    /// that the gaps are valid.
     public var unconfirmedOffsets: Range<Offset>?
     /// The log directory whose journal may have the only durable copy of the log's newest batches.
     /// The zero ID means that no journal has been recorded for the log.
     public var journalDirectory = DirectoryID.zero
     public var loss: ReplicaHealth.Loss?
-    /// The state of a log that is retained for an undeletion.
+    /// The offsets of a deleted topic's log that is retained so that the topic can be undeleted, or nil for any other
+    /// log.
     public var retained: DeletedLogState?
     public var body = BodyReference()
-    /// The spans that follow the body's spans. The list is never empty.
+    /// The newest runs of batches, which follow the runs in the manifest's body. The list is never empty.
     public var recentSpans: [LogSpan]
 
-    /// Creates the head of an empty log that starts at `segment`.
+    /// Creates the manifest head of an empty log that starts at `segment`.
     public init(logID: LogIdentity, startingAt segment: Offset) {
         self.logID = logID
         recentSpans = [LogSpan(emptyAt: segment)]
@@ -68,8 +75,9 @@ public struct ManifestHead: Hashable, Sendable {
     /// The point up to which the segment files are known to have been synced.
     public var syncedPoint: LogPoint { recentSpans[recentSpans.count - 1].end }
 
-    /// The point up to which a journal replay must ignore the entries of this log. A compaction or a repair may have
-    /// replaced the segments before this point, so the byte positions in their entries may no longer be valid.
+    /// The point in the log before which a replay of the log directory's journal must skip this log's entries. A
+    /// compaction or a repair may have replaced the earlier segments, so the byte positions in those journal entries
+    /// may no longer be valid.
     public var replayStart: LogPoint {
         syncedPoint.segment < lastSyncedSegment ? LogPoint(startOf: lastSyncedSegment) : syncedPoint
     }

@@ -8,10 +8,12 @@ public struct ReplicaHealth: Hashable, Sendable {
     public struct Loss: Hashable, Sendable {
         /// The offset that the log is known to have reached.
         public var provenEnd: Offset
-        /// The offset from which the records below `provenEnd`, or the state that is derived from them, may differ from
-        /// the leader's although they are readable. A follower keeps these records until it has rebuilt its log.
+        /// The offset from which the records, or the state that is derived from them, may differ from the leader's log
+        /// although the records are readable. The affected range ends at `provenEnd`. A follower keeps these records
+        /// until it has rebuilt its log.
         public var unreliableOffset: Offset?
-        /// True if the log's journal was missing or corrupt, so that the log may have lost records beyond `provenEnd`.
+        /// True if the journal of the log directory was missing or corrupt. The log may then have lost records beyond
+        /// `provenEnd` too.
         public var isJournalLost: Bool
 
         public init(provenEnd: Offset, unreliableOffset: Offset? = nil, isJournalLost: Bool = false)
@@ -21,7 +23,7 @@ public struct ReplicaHealth: Hashable, Sendable {
             self.unreliableOffset = unreliableOffset
         }
 
-        /// Returns the loss that includes this loss and an `earlier` loss.
+        /// Returns a loss that covers both this loss and an `earlier` loss.
         public func merged(with earlier: Loss?) -> Loss {
             Loss(
                 provenEnd: max(provenEnd, earlier?.provenEnd ?? provenEnd),
@@ -33,28 +35,31 @@ public struct ReplicaHealth: Hashable, Sendable {
 
     /// The reason why a follower replaces its log with a copy of the leader's log (decision 0507).
     public enum RebuildCause: Hashable, Sendable {
-        /// The log has damage that no replica's batches can repair in place.
+        /// The log has damage that cannot be repaired in place with batches from another replica.
         case damage
-        /// The log has records from `Loss.unreliableOffset` on.
+        /// The log has readable records that may differ from the leader's records. See `Loss.unreliableOffset`.
         case unreliableRecords
         /// The log may lack tombstones or transaction markers that the leader's compaction had already removed.
         case missedCompaction
     }
 
-    /// The loss at the end of the log, or nil if the log reaches the last record that this replica has acknowledged.
+    /// The evidence that records are missing at the end of the log, or nil if the log has every record that this
+    /// replica has acknowledged.
     public var loss: Loss?
-    /// The missing segments and the corrupt batches that recovery has kept, in ascending order. Ranges below the log
-    /// start offset are omitted.
+    /// The offset ranges of the lost segments and the corrupt batches that log recovery has found and left in place, in
+    /// ascending order. Ranges below the log start offset are omitted.
     public var damagedRanges: [DamagedRange]
-    /// The ranges that the scrubber checks or repairs. They include the corruption that reads and scrub rounds have
-    /// found, and the `damagedRanges` once their repair has begun. Ranges below the log start offset are omitted.
+    /// The offset ranges that the log scrubber is checking or repairing. They include the corruption that reads and the
+    /// scrubber have found, and the `damagedRanges` once their repair has begun. Ranges below the log start offset are
+    /// omitted.
     public var corruptRanges: [CorruptRange]
-    /// The offset gaps that recovery has accepted without a manifest, in ascending order. Each gap may be a lost
-    /// segment until another replica has confirmed the gap.
+    /// The offset gaps between segments that recovery had to accept because the log had no manifest, in ascending
+    /// order. Each gap may be a lost segment, until a comparison with another replica has shown that the gap is valid.
     public var unconfirmedGaps: [Range<Offset>]
     /// True if the log has fetched batches from which the leader's compaction had removed records.
     public var hasMissedCompaction = false
-    /// True if the scrubber has left the repair of the damage to a rebuild in the current leader epoch.
+    /// True if the log scrubber has decided, in the current leader epoch, that the damage must be repaired by
+    /// rebuilding the whole log from the leader.
     public var isRepairedByRebuild = false
 
     public init(
@@ -70,8 +75,8 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// True if no loss and no damage is known or suspected.
     public var isWhole: Bool { loss == nil && intactEnd == nil }
 
-    /// True if the log may lack acknowledged records at its end. The broker must then not claim that it still has the
-    /// data of its previous registration.
+    /// True if the log may lack acknowledged records at its end. The broker must then not report its previous broker
+    /// epoch when it registers, so that the controller treats the shutdown as unclean (KIP-966).
     public var isIncomplete: Bool { loss != nil }
 
     /// The damaged ranges whose segment files were lost.
@@ -84,7 +89,7 @@ public struct ReplicaHealth: Hashable, Sendable {
         return (known + unconfirmedGaps.map(\.lowerBound)).min()
     }
 
-    /// Returns the most serious reason for a rebuild, or nil if the log needs no rebuild.
+    /// Returns the most serious reason to rebuild the log from the leader, or nil if the log needs no rebuild.
     ///
     /// - Parameter isCompacted: True if the topic is compacted. In any other topic, an offset gap may mean that the
     ///   leader has lost records, so the gap is no reason to prefer the leader's log.
@@ -94,8 +99,8 @@ public struct ReplicaHealth: Hashable, Sendable {
         return hasMissedCompaction && isCompacted ? .missedCompaction : nil
     }
 
-    /// The end of the damaged and the unreliable records, or zero if the log has no such records. A rebuild takes at
-    /// least the records below this offset from the leader.
+    /// The offset after the last record that is damaged or may differ from the leader's record, or zero if the log has
+    /// no such record. A rebuild of the log copies at least the records below this offset from the leader.
     public var untrustedEnd: Offset {
         let unreliableEnd = loss?.unreliableOffset == nil ? nil : loss?.provenEnd
         return (damagedRanges.map(\.offsets.upperBound) + corruptRanges.map(\.to))
@@ -111,12 +116,12 @@ public struct ReplicaHealth: Hashable, Sendable {
         }
     }
 
-    /// Returns the first range that a read from `offset` must not enter.
+    /// Returns the first damaged offset range at which a read from `offset` must stop.
     ///
-    /// - Parameters:
-    ///   - isReadCommitted: True for a `read_committed` consumer. A damaged range then also hides the earlier records
-    ///     of the transactions whose markers may be in that range, and an unconfirmed gap hides all earlier records.
-    ///   - stopsAtGaps: True if the read must not pass an unconfirmed gap.
+    /// - Parameter isReadCommitted: True for a `read_committed` consumer. Such a read must also stop at the first
+    ///   record of any transaction whose marker may be in a damaged range. An entry of `unconfirmedGaps` hides all
+    ///   earlier records from such a read.
+    /// - Parameter stopsAtGaps: True if the read must also stop at the `unconfirmedGaps`, which may be lost segments.
     public func firstUnreadableRange(from offset: Offset, isReadCommitted: Bool, stopsAtGaps: Bool)
         -> CorruptRange?
     {

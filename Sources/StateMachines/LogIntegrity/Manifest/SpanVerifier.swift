@@ -1,12 +1,12 @@
 internal import Model
 public import Records
 
-/// The check of a segment's base offsets and leader epochs against its spans, for a caller that reads all batches of
-/// the segment in order.
+/// A verifier that compares the base offsets and leader epochs of a segment's batches with the log's manifest. The
+/// caller must pass all batches of the segment in order.
 public struct SpanVerifier: Sendable {
     private let spans: SegmentSpans
     private var point: LogPoint
-    /// The digest of the batches that have been read in the current span.
+    /// The sum of the hashes (`LogSpan.digest(of:)`) of the batches that have been read in the current span.
     private var digest: UInt64 = 0
 
     public init(_ spans: SegmentSpans) {
@@ -14,8 +14,8 @@ public struct SpanVerifier: Sendable {
         point = LogPoint(startOf: spans.end.segment)
     }
 
-    /// Returns true if the segment's next batch matches the spans. The digest of a sparse span is compared at the
-    /// span's last batch, so a corrupt batch in such a span may be detected only there.
+    /// Returns true if the segment's next batch matches the manifest. In a run of batches with offset gaps, the digest
+    /// can be compared only at the last batch, so a corrupt batch may be detected only there.
     public mutating func accepts(_ batch: RecordBatchHeader) -> Bool {
         guard let span = spans.span(at: point.position), span.permits(batch, at: point) else {
             return false

@@ -1,16 +1,18 @@
 public import Model
 
-/// The leader epochs around a batch that no span describes. The CRC does not cover a batch's leader epoch, but the
-/// epochs of a log never descend. A batch whose epoch breaks the order of its neighbors is therefore corrupt.
+/// The leader epochs of the batches around a batch that the manifest does not list. Recovery uses these epochs to
+/// detect a corrupt leader epoch, which the CRC does not cover. The epochs of a log never decrease, so a batch whose
+/// epoch breaks that order is corrupt.
 public struct EpochNeighbors: Sendable {
     /// The assessment of one batch's leader epoch.
     public enum Verdict: Hashable, Sendable {
         case plausible
-        /// The batch's leader epoch is corrupt. `original` is a value that restores the order: the epoch of the
-        /// preceding batch, or else the epoch of the next batch.
+        /// The batch's leader epoch is corrupt. `original` is the presumed correct epoch: the epoch of the preceding
+        /// batch, or else the epoch of the next batch.
         case corrupt(original: LeaderEpoch)
-        /// This batch and the next batch both have a lower leader epoch than the preceding batch. The log was truncated
-        /// and then appended to, but a power failure has restored the truncated batches after the new batches.
+        /// The batch is left over from before a truncation, because this batch and the next batch both have a lower
+        /// leader epoch than the preceding batch. A power failure can make truncated batches reappear after newly
+        /// appended batches.
         case stale
     }
 
@@ -18,11 +20,12 @@ public struct EpochNeighbors: Sendable {
     private let following: [LeaderEpoch]
     private let checkpointed: LeaderEpoch?
 
-    /// - Parameters:
-    ///   - previous: The epoch of the preceding batch, or nil if that batch was not read.
-    ///   - following: The epochs of the next two batches, as far as the segment has them.
-    ///   - checkpointed: The epoch that the leader epoch checkpoint has for the batch. The checkpoint may be outdated,
-    ///     and has no checksum, so it only decides between two batches that contradict each other.
+    /// Creates the context for assessing one batch's leader epoch.
+    ///
+    /// - Parameter previous: The epoch of the preceding batch, or nil if that batch was not read.
+    /// - Parameter following: The epochs of the next two batches, as far as the segment has them.
+    /// - Parameter checkpointed: The epoch that the leader epoch checkpoint has for the batch. The checkpoint may be
+    ///   outdated and has no checksum, so it is used only to decide between two batches that contradict each other.
     public init(previous: LeaderEpoch?, following: [LeaderEpoch], checkpointed: LeaderEpoch?) {
         self.previous = previous
         self.following = following

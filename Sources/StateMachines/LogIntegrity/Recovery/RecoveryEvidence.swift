@@ -15,14 +15,16 @@ public struct RecoveryEvidence: Sendable {
 
     /// The way in which recovery handles missing or corrupt batches.
     public enum DamagePolicy: Hashable, Sendable {
-        /// The log keeps its length, and the damage is repaired later. Corrupt batches at the end are removed.
+        /// Recovery leaves damage in the middle of the log in place for a later repair. It removes corrupt batches at
+        /// the end of the log.
         case keep
-        /// The log also keeps the corrupt batches at its end, because no other replica can supply them.
+        /// Recovery leaves all damage in place, even corrupt batches at the end of the log, because no other replica
+        /// can supply these batches.
         case keepAll
-        /// The log ends at the first corrupt batch above the recovery point. An intact replica then has a longer log,
-        /// and is preferred in an election.
+        /// Recovery truncates the log at the first corrupt batch above the recovery point. An intact replica then has a
+        /// longer log, and is preferred in an election.
         case endAtCorruption
-        /// The log ends at the first damage or offset gap of any kind, as Raft requires.
+        /// Recovery truncates the log at the first damage or offset gap of any kind, as Raft requires.
         case endAtAnyDamage
     }
 
@@ -39,16 +41,16 @@ public struct RecoveryEvidence: Sendable {
     public var startOffset = Offset.zero
     /// The highest offset that evidence outside the manifest and the checkpoint files proves to have been durable.
     public var durableEnd = Offset.zero
-    /// The end offset of the acknowledged records that the log may lack according to the journal. The value is zero if
-    /// that offset is unknown, and nil if the journal shows no loss.
+    /// The end offset of the acknowledged records that the log may have lost, according to the log directory's journal.
+    /// The value is zero if that offset is unknown, and nil if the journal shows no loss.
     public var lostEnd: Offset?
     /// The log directories whose journals this startup has replayed, or nil if the log is not opened at startup.
     public var replayedJournals: Set<DirectoryID>?
-    /// True if the log has no valid manifest although this broker has written a manifest for it. The value is false
-    /// after Apache Kafka has used the log.
+    /// True if the log has no valid manifest although this broker once wrote a manifest for the log. The value is false
+    /// if Apache Kafka has used the log since then.
     public var isManifestLost = false
-    /// The offsets that the marker files of an earlier Martlet version describe. In this range, only the gaps in
-    /// `recordedGaps` are valid.
+    /// The offset range for which an earlier Martlet version recorded the valid offset gaps in separate files instead
+    /// of a manifest. In this range, only the gaps in `recordedGaps` are valid.
     public var markedSegments: Range<Offset>?
     public var recordedGaps: [Range<Offset>] = []
 
@@ -58,25 +60,28 @@ public struct RecoveryEvidence: Sendable {
     }
 }
 
-/// The way in which recovery examines one segment.
+/// The instructions for examining one segment during log recovery: whether to read the segment, from which offset, and
+/// what the segment must contain.
 public struct SegmentExamination: Hashable, Sendable {
     public let baseOffset: Offset
     /// The size of the file, or nil for an empty last segment that has no file.
     public let fileSize: Int?
     /// The base offset of the next segment, or nil for the last segment.
     public let nextSegment: Offset?
-    /// The spans that the manifest claims. They are empty if the manifest claims no byte of the segment.
+    /// The runs of batches that the segment must contain according to the manifest. They cover no bytes if the manifest
+    /// lists nothing for the segment.
     public let claims: SegmentSpans
     /// True if the segment's batches need not be read.
     public let isTrusted: Bool
     /// The offset from which a scan must read the batches.
     public let scanStart: Offset
-    /// The limit for offset gaps in the unclaimed part of the segment. A batch there may follow a gap only if the batch
-    /// ends at or below this offset.
+    /// The offset up to which offset gaps are valid in the part of the segment that the manifest does not list. A batch
+    /// in that part may follow a gap only if the batch ends at or below this offset.
     public let gapEnd: Offset
     /// The offset below which a completed sync has covered the batches. Later batches may be only in the page cache.
     public let provenEnd: Offset
-    /// The offset below which invalid bytes cannot be a torn write.
+    /// The offset below which the batches are known to have been durable. Invalid bytes below this offset are
+    /// corruption, and cannot be a torn write.
     public let durableEnd: Offset
 }
 
@@ -84,13 +89,13 @@ public struct SegmentExamination: Hashable, Sendable {
 public struct SegmentScan: Hashable, Sendable {
     /// The assessment of the bytes after the last valid batch of a file.
     public enum Remainder: Hashable, Sendable {
-        /// A power failure can explain the bytes.
+        /// The bytes may be an incomplete write that a power failure has interrupted.
         case tornWrite
-        /// A power failure cannot explain the bytes.
+        /// The bytes are corrupt, because an interrupted write cannot explain them.
         case corrupt
     }
 
-    /// The end of the valid batches and of the damage between them.
+    /// The point after the segment's last valid batch. Corrupt ranges between valid batches lie before this point.
     public var end: LogPoint
     /// The corrupt ranges whose offsets are known, in ascending order.
     public var damage: [SegmentDamage]

@@ -1,21 +1,25 @@
 public import Model
 
-/// The changes that recovery must make to a log, and the loss that it has found.
+/// The changes that log recovery must make to a log, and the data loss that recovery has found.
 public struct RecoveryPlan: Hashable, Sendable {
-    /// The point at which the log must end. Recovery sets the later bytes and segments aside.
+    /// The point at which recovery truncates the log, or nil if no truncation is needed. Recovery moves the later bytes
+    /// and segments to the set-aside store instead of deleting them.
     public var cut: LogPoint?
-    /// The points after which sealed segments have invalid bytes. Recovery removes these bytes, and the log continues.
+    /// The points at which segments before the active segment have trailing invalid bytes. Recovery removes these
+    /// bytes, but keeps the later segments.
     public var trims: [LogPoint] = []
     /// The offset ranges whose segment files were lost, in ascending order.
     public var missing: [Range<Offset>] = []
     /// The corrupt ranges that stay in the log until they are repaired, in ascending order.
     public var damage: [SegmentDamage] = []
-    /// The offset range that contains the gaps which no manifest describes. Only a comparison with another replica can
-    /// show whether compaction has left these gaps, or whether segments were lost.
+    /// The offset range with the gaps between segments that no manifest explains. Only a comparison with another
+    /// replica can show whether compaction has left these gaps, or whether segments were lost.
     public var unconfirmedOffsets: Range<Offset>?
-    /// The loss at the end of the log, or nil if the log has every record that it may have acknowledged.
+    /// The evidence that records are missing at the end of the log, or nil if the log has every record that the replica
+    /// may have acknowledged.
     public var loss: ReplicaHealth.Loss?
-    /// The decisions that led to this plan.
+    /// The cases of the recovery logic that applied to this log. The broker's log events and the simulator's coverage
+    /// report use this set.
     public var branches: Set<RecoveryBranch> = []
 
     public init() {}
@@ -23,37 +27,39 @@ public struct RecoveryPlan: Hashable, Sendable {
     /// True if the plan has found neither a loss nor damage.
     public var isWhole: Bool { loss == nil && missing.isEmpty && damage.isEmpty }
 
-    /// Extends `unconfirmedOffsets` to the end of `gap`. The gaps must be added in ascending order.
+    /// Records an offset gap that may be a lost segment, by extending `unconfirmedOffsets` to the end of `gap`. The
+    /// gaps must be added in ascending order.
     mutating func addUnconfirmed(_ gap: Range<Offset>) {
         unconfirmedOffsets = (unconfirmedOffsets ?? gap).lowerBound..<gap.upperBound
         branches.insert(.gapUnconfirmed)
     }
 }
 
-/// The reason why a log without another copy must not be opened.
+/// The reason why recovery does not open a damaged log that has no other replica.
 public enum RecoveryRejection: Hashable, Sendable {
     /// No file has the records at these offsets.
     case missingRecords(Range<Offset>)
-    /// The valid batches end at this point, and further bytes or segments follow.
+    /// The log is corrupt at this point: the valid batches end here, but further bytes or segments follow.
     case corruption(at: LogPoint)
 }
 
 /// One decision of the `RecoveryPlanner`. Tests count these values to find the decisions that they never reach.
 public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
-    /// The log has segments but no valid manifest.
+    /// The log has segments but no valid manifest, so recovery accepts the segments as they are.
     case logAdopted
-    /// A compaction or a repair was interrupted.
+    /// A compaction or a repair was interrupted while it replaced segments, so recovery accepts these segments as they
+    /// are.
     case swapAdopted
-    /// The removal of old segments was interrupted.
+    /// The deletion of old segments was interrupted, so the log still has segments that the manifest no longer lists.
     case leftoverAdopted
-    /// A truncation may have happened after the recovery point was checkpointed.
+    /// Recovery ignores the checkpointed recovery point, because the log may have been truncated after that checkpoint.
     case recoveryPointIgnored
     case cleanShutdownTrusted
-    /// The log has batches that the manifest does not claim yet.
+    /// The log has batches that were written after the manifest was last updated, and recovery keeps these batches.
     case unclaimedBatchesKept
     case segmentGapAccepted
     case tornWriteCut
-    /// A power failure has lost the end of a segment but kept a later segment.
+    /// A power failure has lost the end of a segment but kept a later segment. Recovery truncates the log at the loss.
     case holeCut
     case corruptionCut
     case corruptionKept
@@ -64,10 +70,12 @@ public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
     case endLost
     /// All remaining records lie below the log start offset.
     case endsBelowStart
-    /// No manifest describes a gap between two segments, or before the first segment.
+    /// The log has an offset gap between two segments, or before the first segment, and no manifest shows whether the
+    /// gap is valid.
     case gapUnconfirmed
     /// The log has lost its manifest, and may therefore lack segments or have an outdated log start offset.
     case manifestLost
-    /// The journal that may have had the log's newest batches is missing or corrupt, or the log was moved away from it.
+    /// The journal that may have held the log's newest batches was not replayed. Either the journal is missing or
+    /// corrupt, or the log was moved to another log directory.
     case journalNotReplayed
 }

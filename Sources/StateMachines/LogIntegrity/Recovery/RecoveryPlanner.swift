@@ -1,14 +1,15 @@
 public import Model
 
-/// The decisions of log recovery (decision 0300). The planner performs no I/O, and is the only place that decides
-/// whether a log has lost records.
+/// The planner that makes all decisions of log recovery (decision 0300). The planner performs no I/O, and is the only
+/// place that decides whether a log has lost records.
 ///
-/// The loader first examines each segment as `examinations` prescribes. It then passes the results to `plan`, and
-/// executes the plan.
+/// The log loader first examines each segment as `examinations` prescribes. The loader then passes the results to
+/// `plan`, and executes the returned plan.
 public struct RecoveryPlanner: Sendable {
     private let evidence: RecoveryEvidence
     private var head: ManifestHead? { evidence.manifest?.head }
-    /// The manifest's non-empty spans outside the swap range, by the base offset of their segment.
+    /// The non-empty runs of batches that the manifest lists, by the base offset of their segment. The segments that an
+    /// interrupted compaction or repair may have replaced are omitted.
     private let claims: [Offset: [LogSpan]]
     /// The offset ranges in which the manifest lists records or a known loss, one for each segment.
     private let claimedRanges: [Range<Offset>]
@@ -16,11 +17,12 @@ public struct RecoveryPlanner: Sendable {
 
     /// The offset below which the indexes, the leader epochs and the producer state are durable.
     public let recoveryPoint: Offset
-    /// The highest offset that a completed sync proves to have been durable. The checkpointed high watermark proves
-    /// nothing, because it can advance beyond unsynced records in a topic with `flush.before.ack=false`, in a follower
-    /// that is catching up, and in Apache Kafka.
+    /// The highest offset that a completed sync proves to have been durable.
+    ///
+    /// The checkpointed high watermark is no such proof. It can be above the synced records in a topic with
+    /// `flush.before.ack=false`, in a follower that is catching up, and in a log that Apache Kafka wrote.
     public let provenEnd: Offset
-    /// The examination of each segment, in ascending order.
+    /// The instructions for examining each segment, in the order of the segments.
     public private(set) var examinations: [SegmentExamination] = []
 
     public init(_ evidence: RecoveryEvidence) {
@@ -42,13 +44,15 @@ public struct RecoveryPlanner: Sendable {
 
     // MARK: Examining the segments
 
-    /// True if the previous process closed the log, and the checkpoint covers everything that the log has synced.
+    /// True if the previous process shut down cleanly, and the checkpointed recovery point covers everything that the
+    /// log has synced.
     private var isClean: Bool {
         evidence.wasCleanShutdown && head.map { $0.syncedPoint.offset <= recoveryPoint } != false
     }
 
-    /// True if recovery treats lost bytes in the middle of the log as damage, even if a power failure can explain them.
-    /// This applies to a metadata log without a manifest, because nothing shows which part of that log was synced.
+    /// True if recovery treats lost bytes in the middle of the log as damage, even if a power failure can explain the
+    /// loss. This rule applies to a metadata log without a manifest, because nothing shows which part of that log was
+    /// synced.
     private var distrustsHoles: Bool { head == nil && evidence.policy == .endAtAnyDamage }
 
     private func examineSegments() -> [SegmentExamination] {
@@ -66,7 +70,8 @@ public struct RecoveryPlanner: Sendable {
             let isClaimed = claimed.end.position > 0
             let isAdopted = !isClaimed && isAdopted(base)
             let matches = isAdopted || claimed.end.position == size ?? 0
-            // A segment that ends exactly at the recovery point may have written its indexes after that checkpoint.
+            // Trust a segment only if it ends below the recovery point. If the segment ends exactly there, its indexes
+            // may have been written after the checkpoint.
             let isCheckpointed = isClean || next.map { $0 < recoveryPoint } == true
             return SegmentExamination(
                 baseOffset: base, fileSize: size, nextSegment: next, claims: claimed,
@@ -77,8 +82,8 @@ public struct RecoveryPlanner: Sendable {
         }
     }
 
-    /// Returns true if recovery accepts a segment although the manifest does not claim it. Such a segment may have
-    /// valid offset gaps.
+    /// Returns true if recovery accepts the segment with the base offset `base` although the manifest does not list the
+    /// segment. Offset gaps in such a segment may be valid.
     private func isAdopted(_ base: Offset) -> Bool {
         guard let head else { return true }
         guard !claimedRanges.contains(where: { $0.contains(base) }) else { return false }
@@ -95,11 +100,11 @@ public struct RecoveryPlanner: Sendable {
 
     // MARK: Planning
 
-    /// Returns the offset below which the loader must remove all segments before it requests a plan, or nil if the log
-    /// has no such segments. The manifest's body must be valid.
+    /// Returns the offset below which the log loader must remove all segments before it calls `plan`, or nil if no
+    /// segment must be removed. The manifest's body must be valid.
     ///
-    /// The manifest lists every segment that the log has not deleted. A crash can restore deleted segments, and these
-    /// segments may never have been synced. Recovery adopts them only if they are complete.
+    /// A crash can bring back old segments that the log had already deleted, and that the manifest therefore no longer
+    /// lists. These segments may never have been synced, so recovery keeps them only if they are complete.
     ///
     /// - Parameter scans: The result of each of the `examinations`.
     public func endOfIncompleteLeftovers(_ scans: [SegmentScan]) -> Offset? {
@@ -115,7 +120,7 @@ public struct RecoveryPlanner: Sendable {
         return isIncomplete ? end : nil
     }
 
-    /// Returns the plan for the log.
+    /// Returns the changes that recovery must make to the log.
     ///
     /// - Parameter scans: The result of each of the `examinations`.
     public func plan(_ scans: [SegmentScan]) -> RecoveryPlan {
@@ -142,12 +147,12 @@ public struct RecoveryPlanner: Sendable {
         return plan
     }
 
-    /// Returns the reason why `plan` must not be executed for a log that has no other copy, or nil if the plan removes
-    /// no record that may have been acknowledged.
+    /// For a log that has no other replica, returns the reason why `plan` must not be executed. Returns nil if the plan
+    /// removes no record that may have been acknowledged.
     ///
-    /// - Parameters:
-    ///   - scans: The result of each of the `examinations`.
-    ///   - hasValidBatch: Returns true if a segment's file has a batch with a valid CRC at or after the given point.
+    /// - Parameter scans: The result of each of the `examinations`.
+    /// - Parameter hasValidBatch: Returns true if a segment's file has a batch with a valid CRC at or after the given
+    ///   point.
     public func rejection<Failure: Error>(
         of plan: RecoveryPlan, _ scans: [SegmentScan],
         hasValidBatch: (LogPoint) throws(Failure) -> Bool
@@ -167,7 +172,8 @@ public struct RecoveryPlanner: Sendable {
         return .corruption(at: end)
     }
 
-    /// Returns the reasons why a log without visible damage must not be preferred to the other replicas.
+    /// Returns the reasons why the log may have lost records although it shows no damage, such as a lost manifest. An
+    /// election must not prefer such a log to the other replicas.
     private func doubts(about plan: RecoveryPlan) -> [RecoveryBranch] {
         guard let head else {
             // Without a manifest, the log start offset comes from the checkpoint file, which may be outdated unless the
@@ -192,7 +198,7 @@ public struct RecoveryPlanner: Sendable {
         return Set(conditions.filter(\.1).map(\.0))
     }
 
-    /// Plans for the segments that are missing before the first file.
+    /// Adds to `plan` the handling of the segments that are missing before the first existing segment file.
     private func planStart(before first: SegmentExamination, _ plan: inout RecoveryPlan) {
         let marked = evidence.markedSegments?.lowerBound ?? first.baseOffset
         let start = min(claimedRanges.first?.lowerBound ?? marked, first.baseOffset)
@@ -213,7 +219,8 @@ public struct RecoveryPlanner: Sendable {
         plan.branches.insert(.missingRangeKept)
     }
 
-    /// Plans for one segment and the gap after it. Returns true if the log ends there because of corruption.
+    /// Adds to `plan` the handling of one segment and of the offset gap after that segment. Returns true if the plan
+    /// truncates the log there because of corruption.
     private func planSegment(at index: Int, _ scan: SegmentScan, _ plan: inout RecoveryPlan) -> Bool
     {
         let hasLaterBatches = examinations[(index + 1)...].contains { $0.fileSize ?? 0 > 0 }
@@ -248,7 +255,8 @@ public struct RecoveryPlanner: Sendable {
             plan.branches.insert(.missingRangeKept)
         } else if !gap.isEmpty {
             plan.branches.insert(.segmentGapAccepted)
-            // If the manifest's body is damaged, the older segments have no claims, so their gaps are unconfirmed.
+            // If the manifest's body is damaged, the manifest lists none of the older segments. A gap between those
+            // segments may then be a lost segment, and must be checked against another replica.
             let isListed = head != nil && gap.lowerBound >= firstClaimedSegment
             if !isListed, next > evidence.startOffset { plan.addUnconfirmed(gap) }
         }
@@ -275,7 +283,8 @@ public struct RecoveryPlanner: Sendable {
 
     // MARK: Gaps between segments
 
-    /// Returns the first offset that has lost its batch in the gap after a segment, or nil if the gap is valid.
+    /// Returns the first offset of a lost batch in the offset gap after a segment, or nil if the gap does not indicate
+    /// a loss.
     private func lostOffset(in gap: Range<Offset>, after scan: SegmentScan) -> Offset? {
         guard !gap.isEmpty, gap.upperBound > evidence.startOffset else { return nil }
         if let lost = firstLostOffset(in: gap) { return lost }
@@ -290,7 +299,8 @@ public struct RecoveryPlanner: Sendable {
             ? nil : gap.lowerBound
     }
 
-    /// Returns the first offset in `gap` for which the manifest, or a marker file, lists records.
+    /// Returns the first offset in `gap` at which the log should have a record, according to the manifest or to the gap
+    /// files of an earlier Martlet version. Returns nil if there is no such offset.
     private func firstLostOffset(in gap: Range<Offset>) -> Offset? {
         guard !gap.isEmpty, gap.upperBound > evidence.startOffset else { return nil }
         if let claimed = claimedRanges.first(where: { $0.overlaps(gap) }) {

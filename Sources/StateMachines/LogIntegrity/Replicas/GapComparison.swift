@@ -2,8 +2,8 @@ public import Bytes
 public import Model
 internal import Records
 
-/// A comparison of a log's unconfirmed offset gaps with another replica's batches. It finds a gap that compaction
-/// cannot explain, so that a segment must have been lost there (docs/design/storage.md).
+/// A comparison with another replica that determines whether a log's offset gaps come from compaction or from lost
+/// segments (docs/design/storage.md). A gap that compaction cannot explain is a lost segment.
 ///
 /// Replicas compact independently, so a record that only the other replica has is not yet evidence of a loss. However,
 /// compaction removes a committed value only if a later record has the same key. The comparison therefore collects the
@@ -12,24 +12,28 @@ public struct GapComparison: Sendable {
     /// The maximum number of keys that the comparison holds. Further keys are not examined.
     static let keysMax = 1 << 18
 
-    /// The gap that contains the latest value of each key, by the hash of the key.
+    /// A map from the hash of a record key to the local offset gap in which the other replica has the key's latest
+    /// value.
     private typealias LatestValues = [UInt64: Range<Offset>]
 
     private let gaps: [Range<Offset>]
     private let isCompacted: Bool
     private let committedEnd: Offset
     private var committed: LatestValues = [:]
-    /// The values of the transactions whose markers the comparison has not reached yet.
+    /// By producer, the keys that were written in transactions whose commit or abort marker the comparison has not
+    /// reached yet.
     private var undecided: [ProducerID: LatestValues] = [:]
     /// The offset up to which the other replica's batches have been processed.
     private var position = Offset.zero
     /// The gap in which the log has lost records, or nil if no loss has been found.
     public private(set) var lostGap: Range<Offset>?
 
-    /// - Parameters:
-    ///   - gaps: The unconfirmed gaps in ascending order. The other replica's log must start at or before them.
-    ///   - isCompacted: True if the topic or the local log is known to be compacted.
-    ///   - committedEnd: An offset above all committed records. The search for later records ends there.
+    /// Creates a comparison that has not read any batch yet.
+    ///
+    /// - Parameter gaps: The offset gaps to examine, in ascending order. The other replica's log must start at or
+    ///   before the first gap.
+    /// - Parameter isCompacted: True if the topic or the local log is known to be compacted.
+    /// - Parameter committedEnd: An offset above all committed records. The search for later records ends there.
     public init(gaps: [Range<Offset>], isCompacted: Bool, committedEnd: Offset) {
         self.gaps = gaps
         self.isCompacted = isCompacted

@@ -87,8 +87,10 @@ public enum RaftRequest: Equatable, Sendable {
         public let highWatermark: Offset?
         public let maxWait: Duration
         public let maxBytes: Int
-        /// The checksum of the first batch of the follower's log, if that batch is committed (docs/design/quorum.md).
-        /// The driver sets and compares the checksum. Apache Kafka does not send it.
+        /// The checksum of the first batch of the follower's log, or nil if that batch is not committed. The leader
+        /// compares the value with the checksum of its own first batch, to detect a follower with an unrelated log
+        /// (docs/design/quorum.md). The I/O code outside the Raft state machine sets and compares the value. Apache
+        /// Kafka does not send it.
         public var logOrigin: UInt32?
 
         public init(

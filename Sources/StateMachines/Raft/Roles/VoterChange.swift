@@ -2,9 +2,10 @@ import Model
 
 /// The voter set change that a leader has in progress (KIP-853).
 ///
-/// A change is requested, proposed at the end of an event, appended by the driver, and complete once a majority of the
-/// new voter set has replicated it. Adding a voter starts with an ApiVersions request to the new voter.
-/// Removing a voter starts with a wait for the fetches of the remaining voters.
+/// After the request, the leader proposes a record with the new voter set, and the caller appends that record to the
+/// log. The change is complete once a majority of the new voter set has replicated the record. Adding a voter starts
+/// with an ApiVersions request to the new voter. Removing a voter starts with a wait for the fetches of the remaining
+/// voters.
 struct VoterChange: Equatable, Sendable {
     enum Step: Equatable, Sendable {
         /// The leader is waiting for the new voter's ApiVersions response.

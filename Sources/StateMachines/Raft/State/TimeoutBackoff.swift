@@ -34,7 +34,7 @@ struct TimeoutBackoff: Equatable, Sendable {
         return min(max(measured, backoff), Self.extensionMax)
     }
 
-    /// True if the latency of recent syncs extends the timeouts.
+    /// True if recent log syncs were so slow that the Raft timeouts are extended.
     var hasSlowSyncs: Bool { syncs.estimate > Self.toleratedLatency }
 
     mutating func syncCompleted(in duration: Duration) { syncs.record(duration) }

@@ -78,7 +78,7 @@ public struct PersisterStateBatches: Equatable, Sendable {
         list.replaceSubrange(begin..<end, with: merged)
     }
 
-    /// Removes all offsets from `end` on.
+    /// Removes the delivery state of all offsets at or above `end`.
     mutating func removeAll(from end: Offset) {
         list = list.compactMap { $0.clamped(from: .zero, through: end - 1) }
     }

@@ -97,9 +97,9 @@ extension ShareCoordinatorShard {
         entries.keys.filter { $0.partition.topicID == topic }.sorted()
     }
 
-    /// Discards the delivery state from `end` on, because the partition's log is truncated there and receives other
-    /// records at these offsets. Partition leaders with an epoch below `leaderEpoch` are fenced, because their delivery
-    /// state refers to the removed records.
+    /// Discards a share partition's delivery state at and above `end`, because the log is truncated there and will
+    /// receive different records at these offsets. This method also fences the partition leaders with an epoch below
+    /// `leaderEpoch`, because their delivery state refers to the removed records.
     public func truncate(
         _ key: ShareStateKey, at end: Offset, leaderEpoch: LeaderEpoch, _ ticket: RequestTicket,
         time: Timestamp

@@ -1,11 +1,12 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// A writer of one batch, which skips a rejected record only if the rejection belongs to that record
-/// (docs/design/connect.md).
+/// A writer of one batch of records to the database. The writer skips a rejected record only if the record itself has
+/// caused the error (docs/design/connect.md).
 ///
-/// A rejection that may come from the table needs a *control record*: a later record of the batch that the same table
-/// accepts. The writer stops at a rejected record that has no control record.
+/// Some errors can also be caused by the table, for example by a trigger. The writer then looks for a *control record*,
+/// which is a later record of the batch that the same table accepts. If the batch has no control record, the writer
+/// stops at the rejected record.
 struct BatchWriter {
     /// The first record that was neither written nor skipped, and the error that fails the task because of that record.
     typealias Stop = (index: Int, error: ConnectError)
@@ -13,7 +14,8 @@ struct BatchWriter {
     private let records: [SinkRecord]
     private let writer: TableWriter
     private let reporter: (any ErrantRecordReporter)?
-    /// The index of the latest control record of each target. The search for a control record begins at that index.
+    /// For each table and statement kind, the index of the latest record that the table has accepted in a trial write.
+    /// The next search for an accepted record begins at that index.
     private var controlIndexes: [TableWriter.Target: Int] = [:]
 
     init(_ records: [SinkRecord], writer: TableWriter, reporter: (any ErrantRecordReporter)?) {
@@ -59,7 +61,8 @@ struct BatchWriter {
                     index, ConnectError(.failed, message(for: cause, at: index), remedy: remedy)
                 )
             }
-            // Write the record again, because the table may have been corrected before the control record's trial.
+            // Write the rejected record again. Someone may have fixed the table between the rejection and the
+            // successful trial write of the later record.
             guard let repeated = try rejection(of: index..<index + 1) else { return nil }
             cause = repeated
             try checkMayBelongToRecord(cause, at: index)
@@ -104,8 +107,8 @@ struct BatchWriter {
 }
 
 extension SQLError {
-    /// Returns false if an error of the kind `data` is known to result from the state of the database, even if the
-    /// table accepts other records.
+    /// Returns true if the values of a single record may have caused this data error. Returns false for the errors that
+    /// are known to result from the state of the database, even if the table accepts other records.
     fileprivate func mayBelongToRecord(in product: SQLProduct) -> Bool {
         func mentions(_ texts: String...) -> Bool {
             texts.contains { message.firstRange(of: $0) != nil }

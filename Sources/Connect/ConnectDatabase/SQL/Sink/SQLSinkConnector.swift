@@ -37,7 +37,8 @@ final class SQLSinkConnector: VerifiableSink {
     }
 }
 
-/// A task that commits each batch to the database before `put` returns, except for deferred records.
+/// The task of the SQL sink. The task commits each batch to the database before `put` returns. The exception is a
+/// rejected record whose cause is still unknown: that record and the records after it wait for the next batch.
 final class SQLSinkTask: SinkTask {
     private let settings: SinkSettings
     private let context: any SinkTaskContext
@@ -101,8 +102,11 @@ final class SQLSinkTask: SinkTask {
 
     func stop() { writer = nil }
 
-    /// Writes the deferred records and a new batch. If the batch has no control record for a rejected record, that
-    /// record and its successors are deferred once, because the next batch may have a control record.
+    /// Writes the records that are left over from the previous batch, followed by `records`.
+    ///
+    /// If a table rejects a record and accepts no later record of the batch, the cause may be the table. The rejected
+    /// record and the records after it then wait for the next batch. If the cause is still unknown after that batch,
+    /// this method throws.
     private func write(_ records: [SinkRecord], with writer: TableWriter) throws {
         let all = deferred + records
         var batch = BatchWriter(all, writer: writer, reporter: context.errantRecordReporter)

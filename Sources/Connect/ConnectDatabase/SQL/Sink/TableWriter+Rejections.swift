@@ -1,7 +1,7 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// The methods with which the sink decides whether a rejection belongs to a record or to its table
+/// The methods with which the sink decides whether a database error was caused by one record or by the table
 /// (docs/design/connect.md).
 extension TableWriter {
     /// The table of a record, and the kind of statement that applies the record.
@@ -10,7 +10,7 @@ extension TableWriter {
         let action: RowChange.Action
     }
 
-    /// The error with which a trial ends, so that its transaction is rolled back.
+    /// The error that `acceptsInTrial` throws to roll back the transaction of its trial write.
     private struct TrialEnded: Error { let hasWrittenRow: Bool }
 
     /// Returns the target of a record, or nil if the record is invalid or the sink ignores the record.
@@ -30,11 +30,12 @@ extension TableWriter {
         }
     }
 
-    /// Returns true if more than the record's values can have caused a rejection: a trigger, a column that the table
-    /// lacks, or a required column that the record lacks. The table may then reject every record.
+    /// Returns true if the table, rather than the record's values, may have caused the database to reject the record.
+    /// Possible causes are a trigger, a column that the table lacks, and a required column that the record lacks. Such
+    /// a table may reject every record.
     func mayBeCausedByTable(_ cause: any Error, of record: SinkRecord) throws -> Bool {
         guard let (change, fields) = validChange(for: record) else { return false }
-        // Read the catalog again, because the table may have changed since the plan was made.
+        // Read the catalog again, because the table may have changed since the sink prepared its statements.
         let table = settings.table(for: RecordShape(change))
         guard let columns = try columns(of: table) else { return false }
         let written = fields.compactMap { columnIndex(of: $0, in: columns) }
@@ -80,7 +81,8 @@ extension SQLError {
     /// True if a PL/pgSQL function, such as a trigger, has raised the error or has run the statement that failed.
     var isRaisedInFunction: Bool { message.firstRange(of: "PL/pgSQL") != nil }
 
-    /// MariaDB's error 1364 means that a column has no default value. SQLite's errors have no SQLSTATE.
+    /// True if the error is a constraint violation. MariaDB's error 1364 (a column has no default value) counts as a
+    /// violation. Every SQLite error counts too, because SQLite's errors have no SQLSTATE.
     fileprivate func isConstraintViolation(in product: SQLProduct) -> Bool {
         product == .sqlite || number == 1364 || sqlState?.hasPrefix("23") == true
     }

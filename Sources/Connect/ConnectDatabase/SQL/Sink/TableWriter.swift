@@ -84,7 +84,8 @@ final class TableWriter {
         return batch.count
     }
 
-    /// Writes a row that has placeholders for unchanged values (docs/design/capture.md).
+    /// Writes a row in which some columns have a placeholder instead of a value. A change event has such a placeholder
+    /// for a large (TOAST) column that the update did not change (docs/design/capture.md).
     private func writeRowWithPlaceholders(_ row: WritePlan.Row, of plan: WritePlan) throws {
         let updated = try execute(plan.updateStatement(row.values, except: row.unchanged), of: plan)
         guard updated == 0, plan.operation == .upsert else { return }

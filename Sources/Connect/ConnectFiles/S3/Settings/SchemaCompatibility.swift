@@ -1,8 +1,8 @@
 internal import ConnectAPI
 internal import ConnectFormats
 
-/// The values of `schema.compatibility`, which determine whether a record is converted to the schema of an open object.
-/// The conversion corresponds to Kafka's `SchemaProjector`.
+/// The values of `schema.compatibility`, which determine whether a record is converted to the schema of the S3 object
+/// that is being written. The conversion corresponds to Kafka's `SchemaProjector`.
 enum SchemaCompatibility: String, CaseIterable {
     case never = "NONE"
     case backward = "BACKWARD"
@@ -10,11 +10,12 @@ enum SchemaCompatibility: String, CaseIterable {
     /// Confluent's connector treats FULL like BACKWARD.
     case full = "FULL"
 
-    /// Returns a value converted to `target`, or nil if the value needs an object with its own schema.
+    /// Converts a value to the schema `target`. Returns nil if this compatibility mode does not allow the conversion,
+    /// so that the value must go into a separate S3 object.
     func project(_ data: SchemaAndValue, to target: Schema?) -> SchemaAndValue? {
         guard self != .never, let source = data.schema, let target, source.name == target.name
         else { return nil }
-        // Without versions, a schema that has an additional field counts as the newer schema.
+        // If the schemas have no version numbers, the schema with an additional field counts as the newer schema.
         var dropsFields = self == .forward
         if let version = source.version, let targetVersion = target.version,
             version != targetVersion

@@ -96,10 +96,11 @@ struct ObjectLayout {
         }
     }
 
-    /// Returns the key of the object that starts with the record `first`. The key contains the record's original topic,
-    /// because a transform could give records of different topics the same topic and offset.
+    /// Returns the key of the S3 object that starts with the record `first`. The key contains the record's original
+    /// topic, because a transform could give records of different topics the same topic and offset.
     ///
-    /// - Parameter generation: The number of the `PartitionGeneration`, which the key omits if the number is 1.
+    /// - Parameter generation: A number that increases whenever the partition reuses its offsets, for example after the
+    ///   topic was recreated. The key omits the number if it is 1.
     /// - Parameter suffix: An additional part of the name, for an object whose usual key belongs to another object.
     func objectKey(
         startingWith first: SinkRecord, in directory: String, generation: Int = 1,
@@ -121,7 +122,8 @@ struct ObjectLayout {
         let repeated =
             record.origin.topic.utf8.count + directoryDelimiter.utf8.count
             + fileDelimiter.utf8.count
-        // A partition number and a generation have at most 10 digits, a suffix has 16, and an offset at most 19.
+        // Reserve space for the numbers in an object key: 10 digits each for the partition and the generation, 16
+        // digits for the suffix, and at least 19 digits for the offset.
         let numbers = 36 + 2 * fileDelimiter.utf8.count + max(offsetWidth, 19)
         let length =
             root.utf8.count + 2 * repeated + directory.utf8.count + numbers

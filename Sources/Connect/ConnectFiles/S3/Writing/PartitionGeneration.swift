@@ -9,7 +9,7 @@ internal import ObjectStore
 /// the records up to its offset are redeliveries, and the sink may overwrite their objects. Otherwise a new
 /// *generation* begins, whose objects have different keys.
 struct PartitionGeneration {
-    /// The number of the generation, starting at 1.
+    /// The generation number, which starts at 1 and increases whenever the partition reuses its offsets.
     private(set) var number = 1
 
     private let key: String
@@ -37,8 +37,9 @@ struct PartitionGeneration {
         (number, latest) = (Int(stored), (offset, fingerprint))
     }
 
-    /// Checks the first record after the task has started or has returned to an earlier offset. Returns true if the
-    /// record begins a new generation.
+    /// Detects whether the partition has reused its offsets, for example because the topic was recreated. Call this
+    /// method with the first record after the task has started or rewound. Returns true if the offsets were reused, so
+    /// that a new generation of object keys begins.
     mutating func resume(at record: SinkRecord, _ context: any SinkTaskContext) throws(ConnectError)
         -> Bool
     {

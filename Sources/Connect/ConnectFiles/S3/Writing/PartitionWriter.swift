@@ -32,12 +32,13 @@ final class PartitionWriter {
         var lastOffset: Int64
         var lastFingerprint: UInt64 = 0
         var (recordCount, byteCount) = (0, 0)
-        /// The schemas of the batch's objects, in the order of their first records.
+        /// The schemas of the batch's S3 objects, in the order in which the schemas first appeared.
         var schemas: [Schema?] = []
-        /// The number of records that do not count towards `flush.size` (docs/design/connect.md).
+        /// The number of records that precede the batch's latest schema change. These records do not count towards
+        /// `flush.size` (docs/design/connect.md).
         var uncountedRecords = 0
         var isClosing = false
-        /// The incomplete objects in creation order, and their indexes.
+        /// The S3 objects whose upload is not complete, in creation order. `positions` has the index of each object.
         var objects: [ObjectUpload] = []
         var positions: [ObjectID: Int] = [:]
 
@@ -47,8 +48,8 @@ final class PartitionWriter {
         }
 
         /// Counts a record that is stored with `schema`. A new schema restarts the count towards `flush.size`, so that
-        /// the objects after an ordinary schema change still contain `flush.size` records. If a record has an earlier
-        /// schema of the batch again, all records of the batch count towards `flush.size`.
+        /// the objects after an ordinary schema change still contain `flush.size` records. If a record returns to a
+        /// schema that the batch has used before, all records of the batch count towards `flush.size`.
         func count(_ record: SinkRecord, storedWith schema: Schema?) {
             let isLatest = schemas.last == .some(record.record.value.schema)
             if !isLatest, schemas.contains(schema) {
@@ -74,7 +75,8 @@ final class PartitionWriter {
     private let policy: RotationPolicy
     private var journal: RotationJournal?
     private var generation: PartitionGeneration
-    /// True once `generation` is known to apply to the records from `boundary` on.
+    /// True once the writer has checked whether the partition has reused its offsets, which would begin a new
+    /// `generation`. The check covers the records from the offset `boundary` on.
     private var isGenerationChecked = false
     private var batch: OpenBatch?
     /// The first offset of the open batch or, if no batch is open, the offset that follows the last batch.
@@ -139,7 +141,8 @@ final class PartitionWriter {
             do {
                 batch.objects.append(try openObject(startingWith: stored.source, in: directory))
             } catch {
-                // A batch without records must not be rotated. The retry of this record opens the batch again.
+                // Discard the batch if it is still empty, because an empty batch must not be completed in S3. The retry
+                // of this record opens a new batch.
                 if batch.recordCount == 0 { self.batch = nil }
                 throw error
             }
@@ -159,9 +162,9 @@ final class PartitionWriter {
                 || batch.byteCount >= RotationPolicy.bytesMax)
     }
 
-    /// Starts the upload of an object. The new object may replace an existing object only if this sink has written that
-    /// object starting with the same record. If any other object has the usual key, the new object's key includes the
-    /// record's fingerprint (docs/design/connect.md).
+    /// Starts the upload of an S3 object. The upload may overwrite an existing object only if this sink wrote that
+    /// object and the object starts with the same record. If any other object already has the key, this method adds the
+    /// record's fingerprint to the new object's key (docs/design/connect.md).
     private func openObject(startingWith first: SinkRecord, in directory: String)
         throws(ConnectError) -> ObjectUpload
     {

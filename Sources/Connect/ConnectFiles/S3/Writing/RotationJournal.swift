@@ -77,7 +77,8 @@ struct RotationJournal {
             remedy: Self.remedy)
     }
 
-    /// Forgets the batches of an earlier generation of the partition. The next `store` removes them from S3.
+    /// Forgets all recorded batches, because the partition has reused its offsets. The next call of `store` removes the
+    /// entries from S3.
     mutating func removeAll() { (entries, knownEndOffset) = ([], 0) }
 
     /// Writes a batch to the journal unless it is already there, and removes the entries that overlap or follow it.

@@ -10,7 +10,7 @@ final class JSONLayout {
     let fields: [(prefix: SharedBytes, layout: JSONLayout)]
     let key: JSONLayout?
     let element: JSONLayout?
-    /// The latest other schema for which `hasFields` has returned true.
+    /// A cache for `hasFields`: the latest schema instance, other than `schema`, that had the same fields.
     private var latestMatch: Schema?
 
     init(_ schema: Schema, envelope: [UInt8] = []) {
@@ -27,8 +27,9 @@ final class JSONLayout {
         element = schema.valueSchema.map { JSONLayout($0) }
     }
 
-    /// Returns true if a struct's schema has the fields of this layout. A connector creates an equal schema whenever it
-    /// reads a table's definition again, so this method does not repeat the comparison for each record.
+    /// Returns true if the struct schema `other` has the same fields as this layout. The latest match is cached,
+    /// because a connector creates a new but equal schema whenever it rereads a table's definition. Without the cache,
+    /// the fields would be compared for each record.
     func hasFields(of other: Schema) -> Bool {
         if other === schema || other === latestMatch { return true }
         guard schema.kind == .struct, other.fields == schema.fields else { return false }

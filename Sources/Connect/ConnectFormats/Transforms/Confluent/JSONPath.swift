@@ -133,8 +133,8 @@ struct JSONPath: Sendable {
         }
     }
 
-    /// Returns -1, 0 or 1, or nil if the values have no order. A number and the text of a number are compared as
-    /// numbers.
+    /// Compares two values. Returns -1 if `left` is smaller, 0 if the values are equal, 1 if `left` is greater, and nil
+    /// if the values cannot be compared. A number and a string that contains a number are compared as numbers.
     private static func order(_ left: Value, _ right: Value) -> Int? {
         func sign<Key: Comparable>(_ a: Key, _ b: Key) -> Int? {
             a == b ? 0 : a < b ? -1 : a > b ? 1 : nil
