@@ -14,9 +14,9 @@ public struct ClientStateMachine {
     let configuration: ClientConfiguration
     var network: NetworkClient
     var metadata: MetadataCache
-    /// The server that has not yet responded to the last Metadata request, if any. A retry prefers another server,
-    /// because a leader that is isolated from the cluster closes connections to make clients use other brokers
-    /// (docs/design/replication.md).
+    /// The server to which the client sent its last Metadata request, or nil if that request has received a response. A
+    /// retry prefers another server, because a leader that is isolated from the cluster closes connections to make
+    /// clients use other brokers (docs/design/replication.md).
     private var pendingMetadataServer: ServerAddress?
     var calls: PendingCallTable
     var producer: ProducerStateMachine?
@@ -180,8 +180,9 @@ extension ClientStateMachine {
 
     /// Sends a pending Metadata request as the first request on a connection that replaces a timed-out connection.
     ///
-    /// A broker responds in order. If Produce requests time out on all connections, a Metadata request behind them
-    /// fails in every attempt, and the client would never learn of a new leader.
+    /// A broker responds to the requests of a connection in order. If Produce requests time out on all connections, a
+    /// Metadata request that is queued behind them would also time out in every attempt, and the client would never
+    /// learn of a new leader.
     private mutating func refreshMetadataAfterTimeout(of peer: Peer, now: Instant) {
         guard case .node = peer, metadata.isAwaitingRefresh, needsMetadata else { return }
         requestMetadata(from: peer, now: now)

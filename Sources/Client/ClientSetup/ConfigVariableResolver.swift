@@ -13,10 +13,11 @@ public enum ConfigVariableResolver {
         try resolve(properties, environment: HostProcess.environment)
     }
 
-    /// Resolves the variables, and also returns a function that resolves them again while the process is running.
+    /// Resolves the config provider variables in `properties`. Also returns a function that resolves the variables
+    /// again, so that a running process can read rotated secrets.
     ///
-    /// A file that is being replaced can be empty or lack a key for a moment. The function therefore throws if a file
-    /// yields no value, unless that value was also empty at first.
+    /// A file that is being replaced can be empty or lack a key for a moment. The returned function therefore throws if
+    /// a value from a file is empty or missing, unless that value was already empty in the first resolution.
     public static func resolveRepeatably(_ properties: Properties) throws(ConfigError) -> (
         resolved: Properties, again: @Sendable () throws(ConfigError) -> Properties
     ) {

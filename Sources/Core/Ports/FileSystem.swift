@@ -103,14 +103,14 @@ public protocol FileSystem: AnyObject, Sendable {
     func makeFlusher(for directory: String) -> any Flusher
     /// The file descriptor pressure of the whole process. Does not block. Simulated file systems default to `ample`.
     var descriptorPressure: FileDescriptorPressure { get }
-    /// Returns the inodes of the file system that contains `path`, or nil if that file system does not limit them.
-    /// Simulated file systems default to nil.
+    /// Returns the free and total inode counts of the file system that contains `path`, or nil if that file system has
+    /// no inode limit. Simulated file systems return nil by default.
     func inodeCounts(at path: String) throws(FileError) -> InodeCounts?
 }
 
-/// The inodes of a file system. Each file and each directory uses one inode.
+/// The numbers of free and total inodes of a file system. Each file and each directory uses one inode.
 public struct InodeCounts: Hashable, Sendable {
-    /// The inodes that are available to this process.
+    /// The number of inodes that are available to this process.
     public let free: Int64
     public let total: Int64
 

@@ -23,7 +23,7 @@ public struct NodeEnvironment: Sendable {
     /// Reads the secret files that the node's properties refer to, and returns the resulting properties. The function
     /// blocks on disk I/O. It is nil if the properties refer to no secret file.
     public var resolveSecretFiles: (@Sendable () throws -> [String: String])?
-    /// The absolute path of the directory in which relative paths start.
+    /// The absolute path of the process's working directory, against which relative paths are resolved.
     public var workingDirectory = "/"
 
     public init(

@@ -24,14 +24,14 @@ public protocol TLSContext: AnyObject, Sendable {
     /// certificate.
     var subject: String? { get }
 
-    /// The earliest expiry among the endpoint's certificate and the certificates that have signed it, or nil without a
-    /// certificate.
+    /// The earliest expiry time in the endpoint's certificate chain, or nil if the endpoint has no certificate.
     var expiresAt: Timestamp? { get }
 
-    /// The latest start of validity among the certificates that `expiresAt` covers, or nil without a certificate.
+    /// The latest `notBefore` time in the endpoint's certificate chain, or nil if the endpoint has no certificate.
     var validFrom: Timestamp? { get }
 
-    /// The whole period of validity of the certificate that expires at `expiresAt`, or nil without a certificate.
+    /// The length of the validity period of the certificate in the chain that expires first, or nil if the endpoint has
+    /// no certificate.
     var lifetime: Duration? { get }
 
     /// Warnings about TLS settings that are unsupported and therefore ignored.
@@ -68,8 +68,9 @@ extension Transport {
 }
 
 extension TLSSettings {
-    /// These settings for a client or an HTTP server, whose renewed certificate may have other names. Only a broker's
-    /// listener has settings that forbid such a change.
+    /// A copy of these settings that lets a reloaded certificate have a different distinguished name and different
+    /// subject alternative names. Clients and HTTP servers use the copy, because only broker listeners restrict such
+    /// changes.
     public var allowingNameChanges: TLSSettings {
         var settings = self
         (settings.allowsDNChanges, settings.allowsSANChanges) = (true, true)

@@ -184,14 +184,14 @@ public enum HandOffDecision: Hashable, Sendable {
     public static let prefixBytesMax = 32
 }
 
-/// The time at which a listener starts to listen on the port that it has bound. Until then, the kernel refuses
-/// connections to the port.
+/// The choice of when a listener starts to accept connections on the port that it has bound. Until then, the kernel
+/// refuses connections to the port.
 public enum ListenMode: Sendable {
     case immediate
-    /// The listener listens after `Listener.startListening`.
+    /// The listener accepts connections only after a call to `Listener.startListening`.
     case deferred
-    /// The listener never listens. It keeps the kernel from assigning the port to another socket, but another listener
-    /// may still bind the port by its number.
+    /// The listener only reserves the port, and never accepts connections. The kernel does not assign a reserved port
+    /// as an ephemeral port, but another listener may still bind that port explicitly.
     case reservation
 }
 

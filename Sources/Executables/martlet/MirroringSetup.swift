@@ -6,12 +6,12 @@ internal import Settings
 internal import TextFormats
 
 extension ClusterMirrorBackend {
-    /// The backend that applies the client, TLS and SASL properties of each mirror. It creates no client until a mirror
-    /// exists.
+    /// The production backend for cluster mirrors, which configures the client for each mirror's source cluster from
+    /// the mirror's client, TLS and SASL properties. The backend creates no client until a mirror exists.
     static var linux: ClusterMirrorBackend {
         ClusterMirrorBackend(configure: { client, properties in
-            // Reject `file:` URLs. The creator of a mirror chooses the source, and could otherwise make the broker send
-            // the content of any local file to that source as a token.
+            // Reject `file:` URLs. The user who creates a mirror chooses the source cluster, and could otherwise make
+            // the broker send the content of any local file to that cluster as an OAuth token.
             let tokenURL = "sasl.oauthbearer.token.endpoint.url"
             guard properties[tokenURL]?.lowercased().hasPrefix("file:") != true else {
                 throw ConfigError(

@@ -15,13 +15,14 @@ struct NodeProperties: Sendable {
         resolveVariablesAgain = variables.again
     }
 
-    /// The function for `NodeEnvironment.resolveSecretFiles`, or nil if no value was filled in.
+    /// A function that reads the node's secret files again and returns the resulting properties
+    /// (`NodeEnvironment.resolveSecretFiles`). Nil if no property comes from a config provider or a JAAS file.
     var secretFileResolver: (@Sendable () throws -> [String: String])? {
         guard resolved.values != written.values else { return nil }
         return {
             let renewed = try JavaOptions.applyJAASFile(try resolveVariablesAgain())
-            // An empty JAAS file is well-formed. A setting that the file has lost would return to its value at the
-            // start, which can contain passwords that were revoked in the meantime.
+            // Fail if the JAAS file no longer provides a setting, because even an empty JAAS file parses successfully.
+            // The setting would otherwise revert to its startup value, which can contain revoked passwords.
             if let lost = resolved.keys.first(where: { renewed[$0] == nil }) {
                 throw ConfigError(
                     lost, value: nil, allowed: "a login module in the JAAS file, as at the start")

@@ -65,7 +65,8 @@ enum ServerStart {
         return 1
     }
 
-    /// Makes a node of `martlet up` end with that process. Returns false if the node must not start.
+    /// If `martlet up` has started this node, makes the node exit when that parent process exits. Returns false if the
+    /// node must not start, for example because the parent has already exited.
     private static func endWithSupervisor() -> Bool {
         guard let supervisor = HostProcess.environment[Tools.supervisorVariable] else {
             return true

@@ -72,8 +72,9 @@ struct TieredStorageSetup {
             warn: warn)
     }
 
-    /// Returns the identity of the broker's directory. If the identity cannot be read, returns a random value, which
-    /// matches no location in the bucket's owner object.
+    /// Returns a string that identifies the broker's metadata directory on this machine. Tiered storage compares the
+    /// string with the values recorded in the bucket, to distinguish the original broker from a copy of its disks. If
+    /// the identity cannot be read, this method returns a random string, which matches no recorded value.
     private func location(in world: NodeEnvironment, log: Log) -> String {
         do {
             return try LinuxFileSystem().identity(ofDirectory: metadataDirectory)

@@ -1,6 +1,7 @@
 public import Model
 
-/// The phase of a mirrored topic, which the tool calls its state. The names follow KIP-1279.
+/// The phase of a mirrored topic, which `martlet cluster-mirrors` shows as the topic's state. The names follow
+/// KIP-1279.
 ///
 ///     logAlignment ─► logTruncation ─► mirroring ◄─► paused
 ///                                          │  ▲
@@ -11,19 +12,22 @@ public import Model
 /// copied can enter `failed`, and leaves that phase when it is resumed. A failed topic can also be paused. Every phase
 /// before `stopping` can change to `stopping`.
 public enum MirrorPhase: Int8, CaseIterable, Sendable {
-    /// The leaders search for the end of the records that they share with the source. No record is removed yet.
+    /// The destination's leaders search for the offset at which their logs diverge from the source cluster's logs. No
+    /// record is removed yet.
     case logAlignment = 1
-    /// The replicas set aside the records after the shared records.
+    /// The replicas truncate their logs at the offset at which they diverge from the source, and set the removed
+    /// records aside.
     case logTruncation = 2
     case mirroring = 3
     case paused = 4
     /// The source topic is made read-only, and its last records are copied.
     case switching = 5
-    /// The replicas end their logs at the cut, and the group coordinators write the cut's group offsets.
+    /// The failover is in progress. The replicas truncate their logs to the cut, which is a transactionally consistent
+    /// set of end offsets. The group coordinators commit the group offsets that match the cut.
     case stopping = 6
-    /// The topic is an ordinary, writable topic.
+    /// The failover is complete, and the topic is an ordinary, writable topic.
     case stopped = 7
-    /// The copy cannot continue without the operator's decision.
+    /// Mirroring has stopped because of an error, and continues only after an operator intervenes.
     case failed = 8
 
     public var name: String {
@@ -57,15 +61,18 @@ public enum ClusterMirrorAction: Int8, Sendable {
     case resume = 6
     case stop = 7
     case switchOver = 8
-    /// Checks after a switch that the source's logs still end where the destination's logs have failed over.
+    /// Verifies, after a planned switch to the destination cluster, that the source's logs still end at the offsets at
+    /// which the destination took over.
     case verifySwitch = 9
 }
 
-/// The operator's choice of the offsets at which a failover ends the topics that have transactions (decision 0501).
+/// The operator's choice of where a failover truncates the mirrored topics that contain transactions (decision 0501).
 public enum FailoverChoice: Int8, Sendable {
-    /// The failover is exact if it sets aside at most a few seconds of copied records, and is rejected otherwise.
+    /// The failover behaves like `exact` if that removes at most a few seconds of mirrored records. Otherwise the
+    /// failover is rejected.
     case automatic = 0
-    /// The logs end at their cuts, so every transaction is complete or absent.
+    /// The logs are truncated to their transactionally consistent end offsets (the cut), so every transaction is
+    /// complete or absent.
     case exact = 1
     /// The logs keep all copied records, and the open transactions are aborted. Transactions can be partial.
     case keepCopied = 2
@@ -86,7 +93,7 @@ extension ClusterMirrorChangeResult: ClusterMirrorMessage {}
 extension ClusterMirrorCommand: ClusterMirrorMessage {}
 extension ClusterMirrorResult: ClusterMirrorMessage {}
 
-/// A query travels in the same request type as a command, so the query and its response need another tag.
+/// A query is sent in a DescribeCluster request, like a command, so the query and its response need their own tag.
 extension ClusterMirrorQuery: ExtensionMessage {
     public static var tag: UInt32 { 0x4da1 }
 }
@@ -95,20 +102,22 @@ extension ClusterMirrorReport: ExtensionMessage {
     public static var tag: UInt32 { ClusterMirrorQuery.tag }
 }
 
-/// The topic configs with which a switch makes a source topic read-only. A transaction marker has 78 bytes and is never
-/// compressed, so open transactions can still end. Every compressed data batch has more than 79 bytes.
+/// The fence that makes a source topic read-only during a planned switch to the destination cluster. The fence consists
+/// of topic configs, and the raw value is the topic's `max.message.bytes`.
 ///
-/// The raw value is `max.message.bytes`, from which the source can see whether the switch has completed.
+/// The configs force compression, and every compressed data batch is larger than 79 bytes, so producers cannot write. A
+/// transaction marker has 78 bytes and is never compressed, so open transactions can still end. The two raw values let
+/// the source cluster show whether the switch has completed.
 public enum SwitchFence: String, Sendable {
     /// The switch is in progress or was interrupted, so it is possible that no cluster accepts writes.
     case pending = "78"
     /// The destination has taken over the topic.
     case completed = "79"
 
-    /// The names of the configs, in ascending order.
+    /// The names of the topic configs that the fence sets, in ascending order.
     public static let configNames = pending.configs.keys.sorted()
 
-    /// Returns nil unless a topic is fenced.
+    /// Reads the fence from a topic's configs. Returns nil if the topic is not fenced.
     ///
     /// - Parameter config: Returns the value of one of the topic's configs.
     public init?(config: (_ name: String) -> String?) {
@@ -130,7 +139,8 @@ extension MirroredTopicState: ClusterMirrorMessage {
         set { phaseCode = newValue.rawValue }
     }
 
-    /// True if all offsets are in the range that a log can have.
+    /// True if the phase is known, the topic has partitions, and the offsets of each partition are valid and
+    /// consistent.
     public var isWellFormed: Bool {
         let offsets = 0...PartitionCut.unlimited
         return MirrorPhase(rawValue: phaseCode) != nil && !partitions.isEmpty
@@ -143,10 +153,11 @@ extension MirroredTopicState: ClusterMirrorMessage {
 }
 
 extension MirroredTopicState.PartitionCut {
-    /// The value of `endOffset` and `stableOffset` for a log from which a failover removes no record.
+    /// The value of `endOffset` and `stableOffset` that means "no limit". A failover does not truncate such a log.
     public static let unlimited: Int64 = 1 << 62
 
-    /// True if a failback has not found the shared records yet, so that the log still has only its own records.
+    /// True while a failback has not yet found the offset at which this log diverges from the source. Until then, the
+    /// log is not truncated and contains no mirrored records.
     public var keepsOwnRecords: Bool { endOffset == Self.unlimited }
 }
 
@@ -159,7 +170,8 @@ extension ClusterMirrorChange.Acl {
             host: host, operation: operation, permission: permissionType)
     }
 
-    /// A description with the numeric codes, for an ACL that has no `binding`.
+    /// A description of this ACL with numeric codes, for messages about an ACL that cannot be converted to an
+    /// `AclBinding`.
     public var codes: String {
         "the ACL of \(principal) on \(resourceName) (pattern type \(patternType), operation "
             + "\(operation), permission \(permissionType))"
@@ -178,7 +190,8 @@ extension ClusterMirrorResult.Topic {
 }
 
 extension ClusterMirrorResult.Partition {
-    /// The number of offsets that the destination lacks, or nil if the end of one of the logs is unknown.
+    /// The number of offsets by which the destination partition is behind the source partition, or nil if either log
+    /// end offset is unknown.
     public var lag: Int64? {
         sourceOffset < 0 || destinationOffset < 0 ? nil : max(0, sourceOffset - destinationOffset)
     }

@@ -1,15 +1,16 @@
 public import Bytes
 public import Wire
 
-/// A message of a Martlet extension that travels in a tagged field, or is stored in the values of config records.
-/// Apache Kafka ignores the message in both places.
+/// A Martlet-specific message that is sent in a tagged field of a Kafka request or response, or is stored in the values
+/// of config records. Apache Kafka ignores the message in both places.
 public protocol ExtensionMessage: WireMessage {
     /// The tag number of the field, chosen far above the tags that Kafka assigns.
     static var tag: UInt32 { get }
 }
 
 extension ExtensionMessage {
-    /// The number of bytes in one config value. Their base64 encoding stays below the limit of 32,767 bytes per string.
+    /// The maximum number of message bytes in one config value. The base64 encoding of that many bytes stays below the
+    /// protocol's limit of 32,767 bytes per string.
     private static var bytesPerConfigValue: Int { 24_000 }
 
     /// Decodes the message from the tagged fields of a request or response. Returns nil if the field is absent.

@@ -2,12 +2,13 @@ public import Bytes
 public import Model
 internal import Wire
 
-/// The private tagged field with the time at which a segment's deletion mark was written
-/// (docs/design/tiered-storage.md).
+/// The private tagged field that records when the broker wrote a remote segment's deletion mark. The mark is an empty
+/// object in the bucket that starts the grace period before the segment is removed (docs/design/tiered-storage.md).
 extension RemoteLogSegmentMetadataUpdateRecord {
     private static let markTimeTag: UInt32 = 0x4d4c + 25
 
-    /// Returns the time, or nil if the record lacks the field. Throws if the field is invalid.
+    /// Returns the time at which the segment was marked for deletion in the bucket, or nil if the record has no such
+    /// field. Throws if the field is invalid.
     public func markTime() throws(DecodeError) -> Timestamp? {
         guard let field = unknownTaggedFields.first(where: { $0.tag == Self.markTimeTag }) else {
             return nil
@@ -18,7 +19,8 @@ extension RemoteLogSegmentMetadataUpdateRecord {
         return Timestamp(time)
     }
 
-    /// Adds the field after the record's other unknown tagged fields, which must have lower tags.
+    /// Appends the tagged field with the time at which the segment was marked for deletion. The record's other unknown
+    /// tagged fields must have lower tags.
     public mutating func setMarkTime(_ time: Timestamp) {
         var field = ByteWriter()
         field.int64(time.rawValue)

@@ -27,7 +27,7 @@ public enum BatchRejection: Error, Hashable, Sendable {
     case invalidRecords([RecordRejection])
     /// Recompressing the records with the topic's codec failed.
     case recompressionFailed(CompressionError)
-    /// A restore is filling the topic, and the batch comes from another producer.
+    /// The topic is being restored from a backup, and the batch does not come from the restore's producer.
     case topicIsBeingRestored
 
     /// The error code for the Produce response.

@@ -29,8 +29,8 @@ public struct BatchValidationConfig: Hashable, Sendable {
     /// The maximum decompressed size of a batch in bytes. Kafka has no such setting. It prevents a small batch from
     /// exhausting memory (a decompression bomb).
     public var maxDecompressedBytes = RecordBatchView.maxDecompressedBytes
-    /// The only producer ID that may write while a restore fills the topic, or nil. The batches of that producer may
-    /// leave offsets unused, as compacted batches do (docs/design/backup.md).
+    /// The only producer ID that may write while the topic is being restored from a backup, or nil. The batches of that
+    /// producer may leave offsets unused, as compacted batches do (docs/design/backup.md).
     public var restoringProducerID: Int64?
 
     public init() {}

@@ -1,7 +1,8 @@
 public import Bytes
 public import Model
 
-/// Batches that are built with their final offset and leader epoch, for a log that does not assign these fields.
+/// Builders for batches that already have their final base offset and leader epoch, for logs that append batches
+/// without assigning these fields.
 extension RecordBatchBuilder {
     /// Builds the marker that ends a producer's transaction at `offset`.
     public static func endTransaction(

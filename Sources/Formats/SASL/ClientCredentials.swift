@@ -64,7 +64,8 @@ public enum ClientCredentials: Hashable, Sendable {
 public enum BearerToken: Hashable, Sendable {
     /// A token issued by an identity provider.
     case issued(String)
-    /// An issued token that its owner replaces before it expires. Each authentication uses the current token.
+    /// An OAUTHBEARER token that the application refreshes before it expires. Each authentication uses the current
+    /// token.
     case renewable(BearerTokenSource)
     /// An unsigned token that the client creates itself, for development only (KIP-255).
     case unsigned(UnsignedToken)

@@ -27,7 +27,7 @@ public struct JWTValidationRules: Hashable, Sendable {
 package struct JWT {
     let algorithm: String
     let keyID: Identifier?
-    /// The claims, which are unverified until `identity(by:_:at:)` has succeeded.
+    /// The token's claims. Do not trust the claims until `identity(by:_:at:)` has verified the token.
     package let claims: JSONValue
     let signed: SharedBytes
     let signature: SharedBytes

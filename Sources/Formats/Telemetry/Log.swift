@@ -48,8 +48,9 @@ public final class Log: Sendable {
         output.write(level, event, fields)
     }
 
-    /// Adds the event of one partition to a summary, which `writeSummaries` writes as one INFO line for all partitions
-    /// with the same event and fields. At the level DEBUG, this method writes the partition's own line instead.
+    /// Records an event for one partition without logging it yet. `writeSummaries` later writes one INFO line for all
+    /// partitions with the same event and fields. If DEBUG is enabled, this method immediately logs a line for the
+    /// partition instead.
     ///
     /// - Parameter totals: The numbers that the summary adds up.
     /// - Returns: True if no summary was pending. The caller must then call `writeSummaries` after a short delay.

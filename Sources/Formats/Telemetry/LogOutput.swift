@@ -41,7 +41,8 @@ final class LogOutput: Sendable {
         }
     }
 
-    /// Adds an event to its summary. Returns true if no summary was pending before.
+    /// Adds one partition's event to the pending summary line for that event. Returns true if no summary line was
+    /// pending before the call.
     func addToSummary(
         _ event: String, _ fields: LogFields, partition: String, totals: KeyValuePairs<String, Int>
     ) -> Bool {

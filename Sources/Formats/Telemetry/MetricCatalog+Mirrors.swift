@@ -1,5 +1,5 @@
-/// The metrics of cluster mirrors. Only a mirror's coordinator exports its series, and only while the mirror has a
-/// topic that has not failed over.
+/// The metrics of cluster mirrors. Only the broker that coordinates a mirror exports that mirror's series, and only
+/// while the mirror has a topic that has not failed over.
 extension MetricCatalog {
     public static let mirrorLagRecords = MetricDefinition(
         "martlet_mirror_lag_records", .gauge, labels: ["mirror"],

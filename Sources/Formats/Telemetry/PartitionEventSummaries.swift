@@ -5,7 +5,8 @@
 struct PartitionEventSummaries {
     /// The maximum number of partitions that a line lists by name.
     static let listedMax = 10
-    /// The maximum number of pending summaries. Callers must then take the summaries before they add another event.
+    /// The maximum number of pending summary lines. At this limit, the caller must call `take` before it adds another
+    /// event.
     static let pendingMax = 64
 
     private struct Summary {

@@ -15,7 +15,7 @@ public struct ResponseErrors: Equatable, Sendable {
     /// The maximum number of errors in `entries`. Further errors are only counted.
     public static let entriesMax = 16
 
-    /// The first errors of the response.
+    /// The first errors of the response, up to `entriesMax`.
     public private(set) var entries: [Entry] = []
     /// The number of errors in the response.
     public private(set) var count = 0
@@ -33,7 +33,8 @@ public struct ResponseErrors: Equatable, Sendable {
             Entry(code: code, message: message?.isEmpty == false ? message : nil, path: path()))
     }
 
-    /// Puts `name` at the start of the path of each entry from the index `first` on. Ignores an empty name.
+    /// Prepends the name of an enclosing resource, such as a topic, to the paths of the entries at index `first` and
+    /// later. Does nothing if `name` is empty.
     public mutating func addParent(_ name: String, from first: Int) {
         guard !name.isEmpty else { return }
         for index in first..<entries.count { entries[index].path.insert(name, at: 0) }

@@ -5,9 +5,9 @@ internal import Wire
 extension CreateTopicsRequest.CreatableTopic {
     private static let attachmentTag: UInt32 = 0x4d4c + 26
 
-    /// The private tagged field with the ID and the first leader epoch of a topic that continues its segments in a
-    /// bucket (docs/design/tiered-storage.md). The value is nil if the field is missing or too short. Apache Kafka
-    /// ignores the field.
+    /// The topic ID and the first leader epoch for a topic that is created on top of existing remote segments in a
+    /// bucket (docs/design/tiered-storage.md). Both are sent in a private tagged field, which Apache Kafka ignores. The
+    /// value is nil if the field is missing or too short.
     public var attachment: (id: TopicID, leaderEpoch: LeaderEpoch)? {
         get {
             guard

@@ -5,8 +5,9 @@ public import Wire
 /// The node id and cluster of the server on a connection, sent as a tagged field of the ApiVersions response
 /// (docs/design/requests.md).
 ///
-/// A node or client compares the identity with the one it expects, because stale DNS entries can lead a connection to
-/// the wrong node. ApiVersions precedes authentication, so the field holds a hash of the cluster id and not the id.
+/// A node or client compares the identity with the identity that it expects, because stale DNS entries can lead a
+/// connection to the wrong node. ApiVersions precedes authentication, so the field holds a hash of the cluster id and
+/// not the id.
 public struct NodeIdentity: Hashable, Sendable {
     /// The tag number of the node identity field, chosen far above the tags that Kafka assigns.
     public static let tag: UInt32 = 0x4d4e

@@ -217,7 +217,8 @@ extension BrokerServer {
         }
     }
 
-    /// Returns the branches that the recovery planner has taken for the logs that `loop` owns. Call only on that loop.
+    /// Returns the cases of log recovery that occurred when the logs of `loop` were opened. Call this method only on
+    /// `loop`.
     public func recoveryBranches(on loop: any EventLoop) -> Set<RecoveryBranch> {
         guard let shard = shards.first(where: { $0.loop === loop }) else { return [] }
         return Set(

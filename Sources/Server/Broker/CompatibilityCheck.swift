@@ -5,9 +5,9 @@ internal import Model
 public import Ports
 public import ServerCore
 
-/// The check that this build can serve a node's directories and its cluster (docs/design/storage.md). It runs before
-/// `BrokerServer.start` and writes nothing, not even a lock file, so the previous software can still use the
-/// directories after a rejection.
+/// The startup check that this version of Martlet supports the data in a node's directories and the features of its
+/// cluster (docs/design/storage.md). The check runs before `BrokerServer.start` and writes nothing, not even a lock
+/// file, so the previous software can still use the directories after a rejection.
 ///
 /// The check rejects only what it identifies as unsupported. It leaves unreadable and corrupt files to the normal
 /// startup, which can repair them or take a directory offline.

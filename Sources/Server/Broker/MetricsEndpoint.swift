@@ -12,7 +12,8 @@ internal import Telemetry
 /// The handler of `GET /metrics` on one listener. It decides whether a client receives the series that contain names of
 /// topics, groups, users and clients (docs/design/security.md).
 struct MetricsEndpoint: Sendable {
-    /// The two metric collectors and the catch-up check of a node, which its listeners share.
+    /// The components that all HTTP listeners of a node share: a metrics collector that includes resource names, a
+    /// collector that omits them, and the readiness check for replicas.
     struct Collectors: Sendable {
         fileprivate let withNames: LoopBound<MetricsCollector>
         fileprivate let withoutNames: LoopBound<MetricsCollector>

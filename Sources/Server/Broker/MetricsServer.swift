@@ -13,8 +13,9 @@ extension HTTPResponse {
 /// The listener for `GET /metrics`, `/ready` and `/live`. It listens on `http.listener` and runs on
 /// `NodeEnvironment.httpLoop`.
 ///
-/// The listener reads no request itself. It offers each connection to the web console, and passes the other connections
-/// to an HTTP server in this process, so neither can delay the other (docs/design/tools-and-console.md).
+/// The listener reads no request itself. It offers each connection to the web console, and passes the connections that
+/// the console does not take to an HTTP server in this process. The console and that HTTP server therefore cannot delay
+/// each other (docs/design/tools-and-console.md).
 final class MetricsServer: Sendable {
     /// The maximum number of connections that have not yet sent the start of a request.
     private static let unreadConnectionsMax = 128

@@ -32,7 +32,7 @@ final class SocketServer: ListenerManager {
         }
     }
 
-    /// Transitions: starting → listening → stopped, starting → stopped.
+    /// The life cycle of the broker listeners. Transitions: starting → listening → stopped, starting → stopped.
     private enum Phase {
         case starting
         case listening

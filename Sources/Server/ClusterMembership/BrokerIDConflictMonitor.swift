@@ -4,8 +4,8 @@ internal import Model
 internal import ServerCore
 internal import Telemetry
 
-/// The broker's view of other processes that use its ID (docs/design/replication.md). It reports a conflict in the log,
-/// in a metric and in DescribeCluster responses. Confined to the quorum loop.
+/// The monitor that tracks whether another process uses this broker's ID (docs/design/replication.md). It reports a
+/// conflict in the server log, in a metric and in DescribeCluster responses. Confined to the quorum loop.
 struct BrokerIDConflictMonitor {
     /// How long registrations must be rejected before the broker reports a conflict that the controller has not
     /// confirmed, as with an Apache Kafka controller. This exceeds Kafka's default session timeout.

@@ -6,8 +6,9 @@ internal import WireMessages
 extension BrokerLifecycleManager {
     /// The broker's progress in applying the cluster metadata, which BrokerHeartbeat requests report to the controller.
     struct MetadataProgress: Sendable {
-        /// The metadata offset that all shards have applied. The offset that the quorum loop has fetched would let a
-        /// fenced broker regain its lease while it still leads partitions that it has lost.
+        /// The metadata offset that all shards have applied. Heartbeats report this offset and not the higher fetched
+        /// offset. Otherwise a fenced broker could be unfenced while it still acts as the leader of partitions that it
+        /// has lost.
         var appliedOffset = Offset.none
         /// The cordoned log directories, or nil if `metadata.version` does not support them (KIP-1066).
         var cordonedDirectories: [DirectoryID]?
@@ -23,11 +24,12 @@ extension BrokerLifecycleManager {
         package var endpoints: [Endpoint]
         package let features: [(name: String, levels: ClosedRange<Int16>)]
         package let rack: Identifier?
-        /// The log directories, including failed ones whose ID is known. Heartbeats report which have failed.
+        /// The IDs of the log directories, including the failed directories whose ID is known. Heartbeats report which
+        /// directories have failed.
         package let directories: [DirectoryID]
         /// The broker epoch under which the directories were last used, or `.none` if they may have lost data.
         var previousEpoch = BrokerEpoch.none
-        /// How the previous process stopped and where it ran.
+        /// How the previous process of this broker shut down, and where that process ran.
         var previousRun: PreviousBrokerRun?
 
         package init(

@@ -67,10 +67,11 @@ package final class BrokerLifecycleManager {
     var readyToServe: (() -> Void)?
     /// Called when the controlled shutdown has finished and the process may stop.
     var shutdownCompleted: (() -> Void)?
-    /// Called after each registration that has failed while another process uses this broker's ID. The argument is true
+    /// Called after each failed registration attempt while another process uses this broker's ID. The argument is true
     /// if the active controller has responded.
     var duplicateRejected: ((_ hasReachedController: Bool) -> Void)?
-    /// Called to request an immediate call of `storageChecked`.
+    /// Called to make the owner check at once whether the storage is stalled, and report the result to
+    /// `storageChecked`.
     var storageCheckRequested: (() -> Void)?
     /// Called with the reason when the broker cannot join the cluster.
     var failed: ((String) -> Void)?
@@ -226,8 +227,9 @@ package final class BrokerLifecycleManager {
             return
         }
         guard !idConflicts.isDuplicate else { return retryAsDuplicate(after: cause) }
-        // The timeout does not run while the quorum has no leader. A new cluster needs all its voters, which may start
-        // in any order, and a restart of this node would not help. Waiting cannot resolve a wrong cluster ID.
+        // Extend the registration deadline while the quorum has no leader. A new cluster needs all its voters, which
+        // may start in any order, so a restart of this node would not help. A cluster ID mismatch does not extend the
+        // deadline, because waiting cannot resolve it.
         if controllerID == nil, quorumFailureCause() == nil, registrationDeadline != nil {
             registrationDeadline = loop.now + node.configuration.registrationTimeout
         } else if let registrationDeadline, loop.now >= registrationDeadline {

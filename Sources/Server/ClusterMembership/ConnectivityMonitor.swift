@@ -6,8 +6,8 @@ internal import ServerCore
 internal import Wire
 internal import WireMessages
 
-/// The source of two observations that a tool makes from outside, and that a broker must make itself so that its
-/// metrics agree with the tool (docs/design/health.md). Confined to the metadata loop.
+/// The monitor that runs two connectivity checks on a broker, so that the broker's health metrics agree with the
+/// results of the command-line tools (docs/design/health.md). Confined to the metadata loop.
 ///
 /// - A broker without contact to a controller asks other brokers whether they have contact. The responses distinguish
 ///   an isolated broker from a lost quorum.
@@ -20,14 +20,15 @@ final class ConnectivityMonitor {
     private let node: Node
     private let loop: any EventLoop
     private let image: () -> MetadataImage
-    /// The brokers with a request in flight, which can include this broker.
+    /// The brokers to which a connectivity request is in flight. The set can include this broker.
     private var pending: Set<BrokerID> = []
-    /// The address that this broker has last probed for itself, and whether the probe has reached the broker.
+    /// The advertised address of this broker that was last probed, and whether the probe reached this broker.
     private var ownAddress: (endpoint: Endpoint, isConfirmed: Bool)?
-    /// The other brokers that have contact to the controller. The set is empty while this broker has contact itself.
+    /// The other brokers that have reported contact with the active controller. The set is empty while this broker is
+    /// in contact with the controller itself.
     private(set) var peersWithController: Set<BrokerID> = []
 
-    /// Returns nil if the node is not a broker.
+    /// Creates the monitor, or returns nil if the node is not a broker.
     init?(node: Node, image: @escaping () -> MetadataImage) {
         guard node.configuration.isBroker else { return nil }
         (self.node, self.image, loop) = (node, image, node.world.metadataLoop)

@@ -6,8 +6,8 @@ internal import Raft
 internal import ServerCore
 
 extension ControlPlane {
-    /// Withdraws a combined node from the quorum once its broker is known to duplicate the ID of a running node
-    /// (docs/design/replication.md). Two processes that act as the same voter would break Raft's majorities.
+    /// Stops a combined node from taking part in the quorum once another running process is known to have the same node
+    /// ID (docs/design/replication.md). Two processes that act as the same voter would break Raft's majorities.
     ///
     /// The node then no longer learns of new quorum leaders. It sends its registration attempts to other controllers
     /// until it reaches the active controller, so that the conflict stays visible.

@@ -33,7 +33,8 @@ package final class ControlPlane {
     /// The broker's lifecycle manager, or nil if the node does not have the broker role.
     let lifecycle: LoopBound<BrokerLifecycleManager>?
     private let watchdog: LoopBound<MetadataLoopWatchdog>
-    /// The incarnation ID for this broker's registration, unless the previous process crashed while registering.
+    /// The new incarnation ID for this broker's registration. If the previous process crashed while registering, the
+    /// broker reuses that process's incarnation ID instead.
     private let incarnationID: UUID?
     /// The epoch of the broker's current registration, or `.none`.
     package private(set) var brokerEpoch = BrokerEpoch.none
@@ -57,7 +58,7 @@ package final class ControlPlane {
     private var whenPersisted: (() -> Void)?
     private var persistGeneration = 0
     private var isShuttingDown = false
-    /// Ends the controlled shutdown that is in progress.
+    /// The callback that completes the controlled shutdown, or nil if no shutdown is in progress.
     private var finishShutdown: (() -> Void)?
     private var publishedKRaftVersion: Int16 = 0
     /// Called to request that the checkpoint files of the log directories be rewritten soon.
@@ -127,7 +128,7 @@ package final class ControlPlane {
         if let manager { attach(manager, to: driver) }
     }
 
-    /// The access to the quorum loop for request handlers.
+    /// The handles with which request handlers reach the Raft driver and the broker sessions without the metadata loop.
     package var quorumAccess: QuorumAccess {
         QuorumAccess(driver: quorum.driver, sessions: controller?.sessions)
     }
@@ -145,8 +146,9 @@ package final class ControlPlane {
         }
     }
 
-    /// Makes the node stop if it was restored from a backup with a different restore plan than the cluster. `bootstrap`
-    /// contains the node's own plan. See `RestorePlanCheck`.
+    /// Enables the check that stops this node if it was restored from a different restore point, or with a different
+    /// replica placement, than the rest of the cluster. `bootstrap` contains the values for this node. See
+    /// `RestorePlanCheck`.
     package func checkRestorePlan(in bootstrap: [MetadataRecord]) {
         publisher.restorePlanCheck = RestorePlanCheck(bootstrap: bootstrap)
         publisher.failed = { [weak self] in self?.failed?($0) }
@@ -176,7 +178,8 @@ package final class ControlPlane {
         connectivity?.start()
     }
 
-    /// True if this broker has lost contact to the controller, and another broker has reported that it has contact.
+    /// True if this broker has lost contact with the active controller, while another broker has reported that it can
+    /// still reach the controller.
     package var hasPeerWithController: Bool { connectivity?.peersWithController.isEmpty == false }
 
     /// Persists the incarnation ID and then registers the broker. Called when all logs are open.
@@ -191,7 +194,8 @@ package final class ControlPlane {
         }
     }
 
-    /// Connects the lifecycle manager to the driver, which shares its loop, and to the metadata loop's components.
+    /// Sets the callbacks that connect the `BrokerLifecycleManager` to the Raft driver, which runs on the same event
+    /// loop, and to the components on the metadata loop.
     private func attach(_ manager: BrokerLifecycleManager, to driver: RaftDriver) {
         let (me, lifecycle) = (WeakLoopBound(self, on: loop), LoopBound(manager, on: driver.loop))
         let listener = node.configuration.controllerListenerNames.first ?? ""
@@ -311,8 +315,8 @@ package final class ControlPlane {
         handle.fail(.file(cause), log: node.log, notifying: logOwners[0])
     }
 
-    /// Withdraws the stored registration before the broker requests a controlled shutdown. If the process is killed
-    /// during the shutdown, the next start must not assume that the shutdown was clean.
+    /// Removes the stored broker epoch from each log directory before the broker requests a controlled shutdown. If the
+    /// process is killed during the shutdown, the next startup must not assume that the shutdown was clean.
     private func withdrawStoredRegistration(then completion: @escaping () -> Void) {
         var missing = 1
         let directoryDone = {
@@ -365,7 +369,8 @@ package final class ControlPlane {
         abortIfNoController(since: loop.now, finish)
     }
 
-    /// Calls `completion` when every shard is ready to hand its leaderships over.
+    /// Lets the followers of this broker's leaders catch up before a controlled shutdown. Calls `completion` when every
+    /// shard is ready to transfer its leaderships.
     private func letFollowersCatchUp(then completion: @escaping () -> Void) {
         var missing = shards.count
         let shardDone = {
@@ -460,7 +465,7 @@ extension ControlPlane: QuorumListener {
         let endpoint = address.map { Endpoint(listener: listener, host: $0.host, port: $0.port) }
         channel.controllerChanged(to: leadership.leader, endpoint, awaitsResponses: true)
         if leadership.leader != nil { controllerRegistration?.register() }
-        // A controller-only node can serve while it knows the quorum leader. `BrokerServer` sets this for a broker.
+        // A controller-only node is ready while it knows the quorum leader. On a broker, `BrokerServer` sets `isOpen`.
         if !node.configuration.isBroker { node.isOpen = leadership.leader != nil }
         let leader = leadership.leader
         for shard in servingShards { shard.post { $0.controllerID = leader } }

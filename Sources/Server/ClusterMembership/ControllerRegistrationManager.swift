@@ -43,11 +43,11 @@ final class ControllerRegistrationManager {
             node.configuration.isBroker ? nil : node.metrics.gauge(MetricCatalog.brokerIDConflict)
     }
 
-    /// Detects another controller with this node's ID (docs/design/replication.md). Call this after each metadata
-    /// change.
+    /// Detects another controller with this node's ID (docs/design/replication.md). Call this method after each
+    /// metadata change.
     ///
-    /// Each of the two processes registers again after the other has replaced its registration. One replacement may be
-    /// a delayed request of the previous process, so only a repeated replacement is a conflict.
+    /// Two processes with the same ID keep overwriting each other's registration. A single overwrite may come from a
+    /// delayed request of this node's previous process, so only a repeated overwrite counts as a conflict.
     func checkForDuplicate() {
         guard conflictGauge != nil, let current = image().controller(node.configuration.nodeID)
         else { return }

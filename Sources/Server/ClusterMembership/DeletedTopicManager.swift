@@ -8,12 +8,12 @@ internal import ServerCore
 internal import Telemetry
 internal import WireMessages
 
-/// The component that drives a broker's part in the retention and undeletion of topics (docs/design/replication.md and
-/// decision 0154). Confined to the metadata loop.
+/// The component that keeps the logs of deleted topics on a broker, and restores the logs if a topic is undeleted
+/// (docs/design/replication.md and decision 0154). Confined to the metadata loop.
 ///
-/// It works in passes. A pass lets the shards advance their restores, lets the log directories release logs, and
-/// reports this broker's copies to the controller until the metadata contains that report. No pass runs while the
-/// cluster has no deleted topic.
+/// The manager runs repeatedly while the cluster has a deleted topic. In each pass, the shards advance their restores,
+/// and the log directories release the logs that are no longer needed. The pass also reports this broker's retained
+/// logs to the controller, unless the metadata already contains that report.
 final class DeletedTopicManager {
     private typealias Copy = DeletedTopicReport.PartitionCopy
 

@@ -28,7 +28,7 @@ package final class DynamicConfigPublisher {
     private let node: Node
     private let loop: any EventLoop
     private var state = State.idle
-    /// The configs of the last published image, or nil before the first image.
+    /// The dynamic configs of the last published metadata image, or nil before the first image.
     private var configs: DynamicConfigs?
     /// True if replayed config changes have not been applied yet.
     var hasChanges = true
@@ -71,7 +71,7 @@ package final class DynamicConfigPublisher {
     private func secretFilesChecked(mustApply: Bool) {
         guard mustApply, let configs else { return scheduleSecretFileCheck() }
         guard case .idle = state else {
-            // The change in progress may have read the previous secrets.
+            // Retry later, because the reconfiguration that is in progress may have read the old secrets.
             loop.scheduleTimer(at: loop.now + Self.secretFileCheckInterval) { [weak self] in
                 self?.secretFilesChecked(mustApply: true)
             }

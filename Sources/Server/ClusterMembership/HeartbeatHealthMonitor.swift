@@ -4,8 +4,8 @@ internal import Model
 internal import ServerCore
 internal import Telemetry
 
-/// Derives the broker's reachability and the age of its metadata from heartbeat responses, and publishes both in
-/// `NodeHealth`. Confined to the quorum loop.
+/// Derives from heartbeat responses whether other nodes can reach this broker, and how old this broker's metadata is.
+/// Publishes both values in `NodeHealth`. Confined to the quorum loop.
 final class HeartbeatHealthMonitor {
     private let node: Node
     private var freshness = MetadataFreshness()

@@ -3,8 +3,8 @@ package import Controller
 package import Model
 package import Wire
 
-/// The results of a broker's probes, sent as a tagged field of the BrokerHeartbeat request
-/// (docs/design/replication.md). Apache Kafka's controllers ignore the field.
+/// The results of a broker's attempts to connect to other brokers, sent as a tagged field of the BrokerHeartbeat
+/// request (docs/design/replication.md). Apache Kafka's controllers ignore the field.
 package struct PeerReachabilityReport: Equatable {
     static let tag: UInt32 = 0x4d74
     /// The size of one entry: the broker ID (int32) and the `PeerReachability` (int8).

@@ -3,10 +3,11 @@ internal import Model
 internal import Ports
 internal import ServerCore
 
-/// The component that collects the log ends that the controller requests from the shards, and holds them for the next
-/// heartbeat (decision 0138). Confined to the quorum loop.
+/// The component that collects log end offsets from the shards when the controller requests them for a leader election,
+/// and holds them for the next heartbeat (decision 0138). Confined to the quorum loop.
 ///
-/// A lost report needs no retry. The controller repeats a request in every heartbeat response until it has the report.
+/// The broker does not retry a lost report, because the controller repeats its request in every heartbeat response
+/// until the report arrives.
 final class LogEndCollector {
     private let node: Node
     private let loop: any EventLoop

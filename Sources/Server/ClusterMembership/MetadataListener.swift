@@ -32,7 +32,8 @@ package protocol MetadataListener: AnyObject, SendableMetatype {
     func isolationChanged(to status: LeaderIsolationDetector.Status)
     /// Reports that the leadership of `topics` has moved away from an unresponsive broker.
     func refreshClients(of topics: Set<TopicID>, movedFrom leader: BrokerID, at time: Instant)
-    /// Lets the followers catch up before a controlled shutdown, and calls `done` within a short limit.
+    /// Lets the followers of this shard's leaders catch up before a controlled shutdown. Calls `done` when the
+    /// followers have caught up, or after a short timeout.
     func beginHandover(_ done: @escaping () -> Void)
 
     /// The last known active controller.

@@ -9,9 +9,10 @@ internal import Telemetry
 /// of the whole process does not count as a hang.
 final class MetadataLoopWatchdog {
     private static let tickInterval = Duration.seconds(1)
-    /// The number of ticks without a response after which the loop first counts as hung.
+    /// The initial number of one-second ticks without a response after which the metadata loop counts as hung.
     static let initialTickLimit = 60
-    /// The limit doubles after each hang up to this value, so that slow work is not abandoned and repeated for ever.
+    /// The maximum number of ticks without a response before the metadata loop counts as hung. The limit doubles after
+    /// each hang up to this maximum, so that slow work is not abandoned and repeated forever.
     private static let tickLimitMax = 600
 
     private let loop: any EventLoop
@@ -19,7 +20,8 @@ final class MetadataLoopWatchdog {
     private let log: Log
     private let changed: (_ isHung: Bool) -> Void
     private var tickLimit = initialTickLimit
-    /// The number of ticks since the unanswered probe was posted, or nil if no probe is pending.
+    /// The number of timer ticks since the watchdog posted a probe task that the metadata loop has not run yet, or nil
+    /// if no probe is pending.
     private var pendingTicks: Int?
 
     init(

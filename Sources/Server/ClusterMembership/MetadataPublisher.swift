@@ -227,8 +227,9 @@ package final class MetadataPublisher {
         published?(delta)
     }
 
-    /// Passes the state of the `DeletionHold` to the `SetAsideRegistry`. This must happen before a shard can set
-    /// records aside because of `image`.
+    /// Stores in the `SetAsideRegistry` whether deletions on this broker are suspended after a quorum recovery
+    /// (`DeletionHold`), and logs any change. Call this method before the shards apply `image`, because applying it can
+    /// set records aside.
     private func publishDeletionHold(of image: MetadataImage) {
         let wasHeld = node.setAside.isDeletionHeld == true
         let isHeld = image.deletionHold.covers(node.configuration.nodeID)

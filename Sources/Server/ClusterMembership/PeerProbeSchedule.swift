@@ -6,8 +6,8 @@ internal import Model
 /// The driver calls `tick` once per `tickInterval`. The state machine counts ticks instead of reading the time, so a
 /// pause of this process does not make its peers appear unreachable.
 struct PeerProbeSchedule {
-    /// A broker registration or a voter. The results for a broker are discarded when the broker registers again. A
-    /// voter has no epoch.
+    /// The identity of a probed broker or voter. A broker's identity includes its broker epoch, so its probe results
+    /// are discarded when it registers again. A voter has no epoch.
     struct Peer: Hashable {
         let id: BrokerID
         let epoch: BrokerEpoch
@@ -86,8 +86,8 @@ struct PeerProbeSchedule {
         states[peer] = state
     }
 
-    /// The peers for which no probe has succeeded within the timeout, sorted by ID. Unlike `results`, this list omits a
-    /// peer as soon as one probe has succeeded again.
+    /// The peers to which every probe has failed for at least the timeout, sorted by ID. Unlike `results`, this list
+    /// omits a peer as soon as one probe has succeeded again.
     var failingPeers: [BrokerID] {
         states.filter { $1.failingTicks ?? 0 >= timeoutTicks }.map(\.key.id).sorted()
     }

@@ -20,7 +20,7 @@ final class PeerProber {
     private typealias Peer = PeerProbeSchedule.Peer
     private typealias Target = (peer: Peer, host: String, port: UInt16)
 
-    /// How long the probes of a voter must fail before the health model reports that voter.
+    /// How long connections to a voter must fail before the health checks report that voter as unreachable.
     private static let voterTimeout = Duration.seconds(6)
 
     private let node: Node
@@ -29,13 +29,13 @@ final class PeerProber {
     /// Returns all nodes that this node could probe. `schedule` selects the probed peers among these nodes.
     private let candidates: () -> [Target]
     private var schedule: PeerProbeSchedule
-    /// The candidates as of the last tick.
+    /// The address of each node that this node could probe, as of the last timer tick.
     private var targets: [BrokerID: Target] = [:]
     /// The cause of the latest failed probe of each peer.
     private var failureCauses: [BrokerID: String] = [:]
     /// The results as of the last tick.
     private var results: [BrokerID: PeerReachability] = [:]
-    /// Called when the results have changed.
+    /// Called with the reachability of each probed peer whenever that reachability changes.
     var resultsChanged: (([BrokerID: PeerReachability]) -> Void)?
 
     private init(

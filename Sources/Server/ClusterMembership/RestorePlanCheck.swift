@@ -6,8 +6,9 @@ internal import Model
 /// The check that a restored node has the same restore point and replica placement as its cluster
 /// (docs/design/backup.md).
 ///
-/// A restore with a chosen cluster ID stores its plan as a cluster config in the node's bootstrap records. The first
-/// controller writes its own bootstrap records to the metadata log, so that controller's plan is the cluster's plan.
+/// A restore with an explicit cluster ID stores both values, called its plan, as a cluster config in the node's
+/// bootstrap records. The first controller writes its own bootstrap records to the metadata log, so that controller's
+/// plan is the cluster's plan.
 struct RestorePlanCheck {
     private var ownPlan: String?
 
@@ -17,7 +18,8 @@ struct RestorePlanCheck {
         }
     }
 
-    /// Returns the reason why the node must stop, or nil if the node may apply `image` to its logs.
+    /// Returns an error message if this node was restored from a different restore point or with a different replica
+    /// placement than the cluster in `image`. The node must then stop. Returns nil if the node may apply `image`.
     func mismatch(in image: MetadataImage) -> String? {
         guard let ownPlan,
             let plan = image.config(RestoreSettings.planName, of: ConfigResource(.broker, "")),

@@ -2,7 +2,8 @@
 ///
 /// Fencing helps only if another broker can take over and the controller can commit the change. If the quorum's disks
 /// are stalled too, the fencing would take effect after the stall, and prolong the outage. The broker therefore first
-/// requests a commit, and requests the fencing only if its storage is still stalled after that commit.
+/// makes the controller commit a metadata record as a test, and requests the fencing only if its storage is still
+/// stalled after that commit.
 ///
 ///     healthy ── stalled ─▶ requestingCommit ── committed ─▶ committed ── still stalled ─▶ requestingFence
 ///
@@ -13,7 +14,7 @@ enum StallFencing: Equatable {
     case committed
     case requestingFence
 
-    /// Handles the result of a check of the storage.
+    /// Updates the state after a check of whether the broker's storage is stalled.
     ///
     /// - Parameter isFenced: True if the broker is already fenced, and only has to stay fenced.
     mutating func storageChecked(isStalled: Bool, isFenced: Bool, hasActivePeer: Bool) {
@@ -26,7 +27,8 @@ enum StallFencing: Equatable {
         }
     }
 
-    /// Handles the response to a heartbeat that requested a commit. Returns true if the storage must be checked again.
+    /// Handles the response to a heartbeat that made the controller commit a metadata record. Returns true if the
+    /// caller must now check again whether the storage is stalled.
     mutating func commitConfirmed() -> Bool {
         guard self == .requestingCommit else { return false }
         self = .committed

@@ -49,8 +49,8 @@ extension CoordinatorManager {
         shareState.inOrder.filter { $0.rejection == nil }.map(\.key)
     }
 
-    /// Discards the delivery state that the active share coordinators of this loop have for the removed records of a
-    /// topic. `done` receives true if all changes are committed.
+    /// Discards the share group delivery state for the records that a truncation removes from a topic. This method
+    /// covers the active share coordinators of this event loop. `done` receives true if all changes are committed.
     ///
     /// - Parameter ends: The offsets at which the topic's logs are truncated, by partition index.
     package func truncateShareState(

@@ -92,8 +92,9 @@ final class TransactionMarkerSender {
         for leader in leaders.sorted() { flush(leader) }
     }
 
-    /// Reports a commit marker whose topic is deleted to the controller, so that an undeletion can write the marker
-    /// (docs/design/replication.md). Returns false while the marker must wait for that record.
+    /// If a commit marker is addressed to a deleted topic, reports the commit to the controller, so that the marker can
+    /// be written if the topic is undeleted (docs/design/replication.md). Returns false while the marker must wait for
+    /// the metadata to contain that report.
     private func recordCommitInDeletedTopic(_ marker: Marker) -> Bool {
         let order = marker.transaction.order
         guard order.isCommit, marker.attempts < Self.unrecordedCommitAttemptsMax,
@@ -217,7 +218,8 @@ final class TransactionMarkerSender {
                     "id": first.transaction.order.id, "partition": first.partition,
                     "markers": markers.count, "cause": cause.name,
                 ])
-            // No client receives an error, although read_committed consumers and the producer cannot continue.
+            // Record the failure for the health checks. No client receives an error, although `read_committed`
+            // consumers and the producer are blocked.
             let (text, now) = (
                 "writing transaction markers fails with \(cause.name)", context.loop.now
             )

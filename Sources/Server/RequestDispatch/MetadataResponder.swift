@@ -13,7 +13,7 @@ package import WireMessages
 ///   leader. A client that receives the dead leader waits for its own timer before it retries
 ///   (docs/design/replication.md).
 /// - An isolated leader closes a connection that requests metadata repeatedly. Clients keep using a broker for as long
-///   as it responds, and this broker does not know its successor.
+///   as it responds, and the isolated broker does not know the new leader.
 package final class MetadataResponder {
     /// The maximum number of Metadata responses that one shard delays for a leader election. Further requests get their
     /// response immediately.

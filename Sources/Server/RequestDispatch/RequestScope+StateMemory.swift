@@ -4,7 +4,7 @@ internal import ServerCore
 internal import Wire
 internal import WireMessages
 
-/// The protection against clients that add state until the node exceeds its memory limit (docs/design/requests.md).
+/// Rejects requests that would add state to the node when its memory limit is nearly reached (docs/design/requests.md).
 extension RequestScope {
     /// Closes the connection and returns true if the request can add state while the node has no memory for more state.
     /// Produce and Fetch requests, and the requests that delete state, are always served.

@@ -10,7 +10,8 @@ package import Replicas
 package import RequestPipeline
 package import ServerCore
 
-/// The components of one event loop. The shard creates and connects them, and request handlers reach them through it.
+/// The components of one event loop. The shard creates and connects these components, and request handlers access them
+/// through the shard.
 ///
 /// A partition's key assigns it to one shard for the life of the process, so partition state needs no locks. There are
 /// no weak references to a shard (docs/design/requests.md).
@@ -40,7 +41,8 @@ package final class Shard {
     package private(set) var peers: [LoopBound<Shard>] = []
     /// The node's control plane, which runs on the metadata loop. Set before the loops serve requests.
     package private(set) var controlPlane: LoopBound<ControlPlane>?
-    /// The access to the quorum loop. Set together with `controlPlane`.
+    /// The handles with which request handlers reach the Raft driver and the broker sessions. Set together with
+    /// `controlPlane`.
     package private(set) var quorum: QuorumAccess?
 
     package init(index: Int, loop: any EventLoop, node: Node, storage: BrokerStorage) {

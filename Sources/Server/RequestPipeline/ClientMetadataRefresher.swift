@@ -11,10 +11,10 @@ internal import Telemetry
 /// each connection of a librdkafka client that has used an affected topic. Other clients are left alone: the Java
 /// producer and Sarama keep waiting for the frozen broker, and the refresh would stall their healthy partitions too.
 ///
-/// A producer's connection closes in place of the response to its next Produce request, which the broker does not
-/// process. The retry can therefore not create a duplicate. The failed request also makes librdkafka repeat its
-/// Metadata request until a broker responds; after an idle disconnect it sends only one, possibly to the frozen
-/// broker. See `docs/design/replication.md`.
+/// The broker closes a producer's connection when its next Produce request arrives, and does not process that request.
+/// The retry therefore cannot create a duplicate. The failed request also makes librdkafka repeat its Metadata request
+/// until a broker responds. After an idle disconnect, librdkafka sends only one Metadata request, possibly to the
+/// frozen broker. See `docs/design/replication.md`.
 package final class ClientMetadataRefresher {
     /// How long the shard waits for a Produce request before it closes the connection anyway.
     static let idleTimeout = Duration.seconds(1)

@@ -39,8 +39,8 @@ public final class RequestContext: Sendable {
     /// The request's `request_percentage` accounting, or nil if the client has no such quota.
     package let quota: RequestQuota?
     private let origin: Origin
-    /// The observer of the request's outcome. Nil for the request inside an Envelope, because the forwarding broker
-    /// observes that request.
+    /// The monitor that records the request's outcome for the server log and the audit log. Nil for the request inside
+    /// an Envelope, because the forwarding broker records that request.
     private let monitor: RequestMonitor?
     /// True if the earlier requests on the connection have shown that the peer is another node.
     private let isFromNode: Bool

@@ -5,7 +5,8 @@ struct CommittedLog {
     private var fingerprints: [BatchFingerprint] = []
     /// The individual records of a compacted log, whose batches the cleaner may rewrite. Nil for other logs.
     private(set) var records: CommittedRecords?
-    /// Returns the records of the source's log, if this log is a mirror of a compacted log.
+    /// Returns the committed records of the source cluster's partition if this log mirrors a compacted partition, and
+    /// nil otherwise.
     var sourceRecords: () -> CommittedRecords? = { nil }
 
     /// The highest log start offset of any replica. Data below it is neither required nor compared.
@@ -54,8 +55,8 @@ struct CommittedLog {
     func sharedEnd(with log: OnDiskLogView) -> Offset {
         let found = log.fingerprints(in: .zero..<end)
         if isCompacted {
-            // Compaction changes batches, but two logs with the same leader epoch at an offset share all earlier
-            // offsets.
+            // Compare leader epochs instead of batches, because compaction changes batches. Two logs with the same
+            // leader epoch at an offset agree at all earlier offsets.
             let last = found.last { batch in
                 fingerprints[fingerprints.firstIndex(endingAfter: batch.baseOffset)...].first?
                     .leaderEpoch == batch.leaderEpoch
@@ -76,7 +77,8 @@ struct CommittedLog {
         records?.forget(from: keptEnd)
     }
 
-    /// Like `forget`, but a discarded record no longer allows compaction to remove earlier records with the same key.
+    /// Discards the committed records from `offset` on. Unlike with `forget`, a discarded record no longer allows
+    /// compaction to remove earlier records with the same key.
     mutating func rewind(to offset: Offset) {
         forget(from: offset)
         records = records?.withoutForgottenKeys

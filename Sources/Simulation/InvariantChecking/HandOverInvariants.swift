@@ -3,7 +3,8 @@ internal import LogStorage
 internal import Model
 internal import SimulatedIO
 
-/// The checks that Apache Kafka could start on the disk of a node whose process has just ended (decision 0508).
+/// The checks that Apache Kafka could safely start on a node's disk after the node's Martlet process has ended
+/// (decision 0508).
 struct HandOverInvariants {
     let disks: NodeDiskRegistry
     let violationLog: ViolationLog
@@ -37,7 +38,8 @@ struct HandOverInvariants {
         return problemOfEpochs(disk.bytes(of: "\(path)/leader-epoch-checkpoint"), all.prefix(count))
     }
 
-    /// Checks only the durable state, because a directory must stay ready after a power loss.
+    /// Returns the reason why a log directory is not ready for Apache Kafka, or nil. Only the durable state counts,
+    /// because the directory must stay ready after a power loss.
     private func problemOfDirectory(at path: String, on disk: SimulatedDisk, of node: BrokerID)
         -> String?
     {
@@ -45,7 +47,7 @@ struct HandOverInvariants {
         for name in disks.durableNames(of: node, in: path) {
             switch LogDirectoryName(name) {
             case .future:
-                // Only the closed future log of a suspended move may remain.
+                // A future log may remain only if a clean shutdown has closed it, so that the move can resume.
                 let ends = [OnDiskLogView.ContentView.durable, .visible].map {
                     disks.log(of: node, in: "\(path)/\(name)", $0)?.fingerprints(
                         in: .zero..<Offset(.max)
@@ -101,7 +103,8 @@ struct HandOverInvariants {
             disk.durableBytes(of: "\(path)/leader-epoch-checkpoint"), durable[...])
     }
 
-    /// Compares a leader epoch checkpoint with the batches. The file omits the batches below the log start offset.
+    /// Returns a description of a mismatch between a leader epoch checkpoint file and the log's batches, or nil. The
+    /// file has no entries for the batches below the log start offset.
     private func problemOfEpochs(_ file: SharedBytes?, _ batches: ArraySlice<BatchFingerprint>)
         -> String?
     {

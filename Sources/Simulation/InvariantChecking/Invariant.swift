@@ -86,11 +86,11 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// compaction or a user asked for that. This rule covers truncation, and `logStartRespectsRetention` covers the
     /// deletion of segments.
     case intactCopiesSurvive
-    /// The evidence with which a replica removes or rewrites records agrees with the committed metadata and the
-    /// committed records (decision 0507).
+    /// Whenever a replica removes or rewrites records, the reason that it gives agrees with the committed metadata and
+    /// the committed records (decision 0507).
     case removalsHaveEvidence
-    /// A mirror whose source keeps its records never fails. After a failover at a cut that has all records, a
-    /// `read_committed` consumer receives the same records from both clusters.
+    /// A cluster mirror never fails as long as its source keeps its records. After a failover that includes all
+    /// records, a `read_committed` consumer receives the same records from both clusters.
     case mirrorsMatchTheirSources
 
     /// A corrupt batch is repaired from other replicas within a bounded time.
@@ -118,7 +118,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     case uncleanElectionKeepsUploads
     /// A replica whose remote segments are missing from the metadata topic neither uploads nor deletes segments.
     case lostMetadataStopsTiering
-    /// A new cluster that attaches the bucket serves every record that is only in the bucket, and no aborted record.
+    /// A new cluster that takes over the tiered storage bucket serves every record that is only in the bucket, and
+    /// serves no aborted record.
     case attachedTopicsAreComplete
     /// The metadata topic has three replicas, of which two must be in sync (KAFKA-19858).
     case metadataTopicIsReplicated
@@ -217,7 +218,7 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// A finding names the cause if clients cannot write or read for 30 seconds, if acknowledged records are missing,
     /// or if one more failure would stop the quorum.
     case outagesAreReported
-    /// A minute after the last fault, the only remaining findings are those that need an operator.
+    /// A minute after the last fault, the health checks report only the problems that an operator must resolve.
     case findingsEnd
 
     // Liveness invariants of the whole run.
@@ -250,7 +251,7 @@ final class ViolationLog {
     private(set) var list: [Violation] = []
     /// Called for each new violation.
     var onViolation: (Violation) -> Void = { _ in }
-    /// The invariants whose violations count.
+    /// The invariants that this run checks. Violations of other invariants are ignored.
     var checkedRules = Set(Invariant.allCases)
 
     func report(_ rule: Invariant, _ cause: String) {

@@ -1,8 +1,8 @@
 package import Model
 
-/// The record of the replicas whose disks have lost the end of a log.
+/// Tracks the replicas in which fault injection has removed the end of the log.
 extension InvariantChecker {
-    /// Records that the disk of a stopped node is about to lose the end of a log.
+    /// Records that fault injection is about to remove the end of a partition's log on a stopped node.
     package func willLoseLogEnd(of topicPartition: TopicPartition, on node: BrokerID) {
         guard let key = metadata.key(of: topicPartition) else { return }
         partitions.willLoseLogEnd(of: key, on: node)

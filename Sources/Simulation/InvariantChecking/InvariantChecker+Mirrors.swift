@@ -1,6 +1,6 @@
 package import Model
 
-/// The replication invariants of a topic that a cluster mirror writes.
+/// The replication checks for a topic in the destination cluster of a cluster mirror.
 extension InvariantChecker {
     /// Compares the replicas of a compacted topic with the records that `source` has committed. Call this method before
     /// the mirror creates the topic.

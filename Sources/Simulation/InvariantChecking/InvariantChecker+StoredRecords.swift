@@ -2,7 +2,7 @@ internal import Bytes
 internal import Metadata
 package import Model
 
-/// A committed record that a broker has in a log or in its set-aside store.
+/// A committed record that a broker stores either in a partition log or in its set-aside store.
 package struct StoredRecord {
     package let offset: Offset
     package let value: String

@@ -35,9 +35,9 @@ public final class InvariantChecker {
     let partitions: PartitionInvariants
     private let leases: LeaseInvariants
     private let setAside: SetAsideInvariants
-    /// The topics to which the replication invariants do not apply.
+    /// The topics that are exempt from the replication invariants, because a cluster mirror manages them.
     private var uncheckedTopics: Set<Identifier> = []
-    /// The log end offset of the most recently observed leader of each partition of these topics.
+    /// For each partition of the topics in `uncheckedTopics`, the log end offset of its most recently observed leader.
     package private(set) var uncheckedLogEnds: [TopicPartition: Offset] = [:]
     /// The observer of share group traffic, or nil if the run has no share group.
     private var shareObserver: ShareTrafficObserver?
@@ -114,7 +114,8 @@ public final class InvariantChecker {
     /// The metadata that results from all committed records.
     package var committedMetadata: MetadataImage { metadata.referenceImage }
 
-    /// Records that the metadata log continues at `offset`, after a snapshot with `records` and one voter.
+    /// Records a quorum recovery. The metadata log continues at `offset`, after a snapshot that contains `records`, and
+    /// the quorum has a single voter.
     package func quorumRecovered(at offset: Offset, with records: [MetadataRecord]) {
         votes.voterCount = 1
         quorum.restart(at: offset)
@@ -153,7 +154,7 @@ public final class InvariantChecker {
         partitions.exempt(node)
     }
 
-    /// Checks the disk of a node whose process has just ended.
+    /// Checks that Apache Kafka could safely start on the disk of a node whose process has just ended.
     package func processEnded(on node: BrokerID, _ disk: SimulatedDisk, hasLostPower: Bool) {
         if hasLostPower { onPowerLoss() }
         HandOverInvariants(disks: disks, violationLog: violationLog)
@@ -234,7 +235,8 @@ public final class InvariantChecker {
         return state?.hadUncleanElection == true
     }
 
-    /// Returns true if a replica of the partition has led before it had rebuilt a log that missed a compaction.
+    /// Returns true if a replica of the partition has become the leader while its log still needed a rebuild because it
+    /// had missed a compaction.
     package func hadOutdatedLeader(in topicPartition: TopicPartition) -> Bool {
         let state = metadata.key(of: topicPartition).flatMap { partitions.partitionStates[$0] }
         return state?.hadOutdatedLeader == true

@@ -37,7 +37,8 @@ final class LeaseInvariants {
     /// - Parameter status: The state of a replica on a loop for which `observe` returned true.
     func check(_ status: LocalReplicaStatus, of node: BrokerID) {
         guard status.isLeader, let state = newest.partition(status.key) else { return }
-        // A broker that shuts down has requested its fencing, so the controller does not wait for its lease.
+        // Exempt a broker in controlled shutdown. It has requested its own fencing, so the controller does not wait for
+        // its lease to expire.
         guard state.leaderEpoch > status.leaderEpoch,
             newest.broker(node)?.isInControlledShutdown != true
         else { return }

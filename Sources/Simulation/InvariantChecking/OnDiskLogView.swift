@@ -35,7 +35,8 @@ final class OnDiskLogView {
     private let path: String
     private let depth: ContentView
     private let journal: OnDiskJournalView?
-    /// The durable head of the log's manifest, with the file and the version from which it was decoded.
+    /// A cache of the durable header of the log's manifest, with the file and the file version from which it was
+    /// decoded.
     private var manifest: (file: DiskFile, version: Int, head: ManifestHead?)?
     private var directory: DiskDirectory?
     private var version: Int?
@@ -96,7 +97,7 @@ final class OnDiskLogView {
         }
     }
 
-    /// Returns the batches that overlap `range` and that replay would write to this log.
+    /// Returns the journal's batches that overlap `range` and that a replay of the journal would write to this log.
     private func journaled(in range: Range<Offset>) -> [OnDiskJournalView.Batch] {
         guard let journal, !range.isEmpty,
             case .file(let file)? = directory?.durable[PartitionLog.manifestName]
@@ -121,7 +122,8 @@ final class OnDiskLogView {
         }
     }
 
-    /// Merges two ascending lists of batches. A replayed batch replaces the segment's batch, which may be torn.
+    /// Merges the batches from the journal with the batches from the segments. Both lists are in ascending order. A
+    /// batch from the journal replaces the segment's batch at the same offset, which may be torn.
     private static func overlay<Batch>(
         _ replayed: [Batch], on inSegments: [Batch], offsets: (Batch) -> Range<Offset>
     ) -> [Batch] {
@@ -256,7 +258,8 @@ final class OnDiskLogView {
         }
     }
 
-    /// Returns an unparsed segment, which is marked for parsing again whenever its file changes.
+    /// Returns a segment that has not been parsed yet, and subscribes to its file, so that each change marks the
+    /// segment for parsing again.
     private func observe(_ row: SegmentFileIndex.Row) -> SegmentFingerprints {
         let segment = SegmentFingerprints(row)
         let markChanged = { [weak self, weak segment] (position: Int) in

@@ -62,7 +62,8 @@ final class PartitionCheckState {
     var removedReplicas: Set<BrokerID> = []
     /// Nodes whose replica was corrupted by a bit flip and is not yet repaired.
     var corruptReplicas: Set<BrokerID> = []
-    /// The offset of the latest successful DeleteRecords request, and the latest leader epoch at that time.
+    /// The offset below which the latest successful DeleteRecords request has deleted records, and the latest leader
+    /// epoch at that time.
     var deletion: OffsetAndEpoch?
     /// True if records are acknowledged without an fsync, so committed records may be lost.
     var isVolatile = false
@@ -72,8 +73,8 @@ final class PartitionCheckState {
     var deletedAtEpoch: PartitionEpoch?
     /// True if the controller has ever elected a leader that was neither in the ISR nor in the ELR.
     var hadUncleanElection = false
-    /// True if a replica has led before it had rebuilt a log that missed a compaction. As in Apache Kafka, consumers
-    /// may then receive deleted keys and aborted records (decision 0350).
+    /// True if a replica has become the leader while its log still needed a rebuild because it had missed a compaction.
+    /// As in Apache Kafka, consumers may then receive deleted keys and aborted records (decision 0350).
     var hadOutdatedLeader = false
     /// The receiver of the result of an unclean election that a client has requested. Nil if none is allowed.
     var onUncleanElection: ((UncleanElectionResult) -> Void)?

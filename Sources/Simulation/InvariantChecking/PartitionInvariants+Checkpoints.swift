@@ -16,7 +16,7 @@ extension PartitionInvariants {
     }
 
     /// Checks that compaction stays below the recovery point, because recovery treats offset gaps as corruption
-    /// (docs/design/storage.md). A log that was just moved has no checkpoint entry and is covered by a marker instead.
+    /// (docs/design/storage.md). A log that was just moved has no checkpoint entry and is not checked.
     private func checkCompaction(
         _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
         _ track: PartitionCheckState

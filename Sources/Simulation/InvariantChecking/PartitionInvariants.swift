@@ -60,7 +60,7 @@ final class PartitionInvariants {
         for track in partitionStates.values { track.exempted.insert(node) }
     }
 
-    /// Records the log end offset of a stopped replica whose disk is about to lose the end of the log.
+    /// Records the log end offset of a stopped replica before fault injection removes the end of its log.
     func willLoseLogEnd(of key: PartitionKey, on node: BrokerID) {
         guard let track = partitionStates[key], let log = disks.log(of: node, track.name, .visible)
         else { return }
@@ -270,7 +270,8 @@ final class PartitionInvariants {
         _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
         _ track: PartitionCheckState
     ) {
-        // A leader that has lost segments can commit records before it has fetched them again from a follower.
+        // Read the committed records from an intact follower if possible. A leader that has lost segments can commit
+        // records before it has fetched them again.
         let intactFollower = status.inSyncReplicas.first {
             track.exempted.contains(incarnation.node) && !track.isExempt($0)
         }

@@ -1,7 +1,7 @@
 package import Model
 package import Replication
 
-/// A decision of a replica's `RemovalPolicy`.
+/// One decision of a replica about whether to remove records, as its `RemovalPolicy` has made it.
 package struct ObservedRemoval {
     let key: PartitionKey
     let offsets: Range<Offset>
@@ -18,8 +18,8 @@ package struct ObservedRemoval {
         self.decision = decision
     }
 
-    /// Compares the evidence with the committed metadata and the committed records, which no single broker knows.
-    /// Returns nil if the evidence is true.
+    /// Checks the reason for this removal against the committed metadata and the committed records, which no single
+    /// broker knows. Returns a description of the contradiction, or nil if the removal is justified.
     fileprivate func problem(on node: BrokerID, _ track: PartitionCheckState) -> String? {
         guard decision != .refuse else { return "the evidence does not cover these offsets" }
         if let leadership = reason.leadership, !track.leaderships.contains(leadership) {
@@ -29,7 +29,7 @@ package struct ObservedRemoval {
         case .leaderLogStart, .deleteRecords, .retention, .uploaded, .compaction:
             // The checker does not observe the records of a mirrored topic.
             guard !track.observations.isEmpty else { return nil }
-            // In these cases, records may have been committed that the partition has lost since.
+            // Skip the check if the partition may have lost records that were once committed.
             let mayHaveLostRecords =
                 track.isVolatile || track.hadUncleanElection || track.hadLeaderWithLostEnd
                 || track.deletedAtEpoch != nil
@@ -46,8 +46,8 @@ package struct ObservedRemoval {
 }
 
 extension InvariantChecker {
-    /// Checks the evidence of a removal. Call this method after the node's replicas were observed, because a leader can
-    /// commit and remove a record in one turn of its event loop.
+    /// Checks that a replica's removal of records is justified. Call this method after the node's replicas were
+    /// observed, because a leader can commit and remove a record in one event loop iteration.
     package func observe(_ removal: ObservedRemoval, on node: BrokerID) {
         guard let track = partitions.partitionStates[removal.key],
             let problem = removal.problem(on: node, track)

@@ -38,8 +38,8 @@ public final class TransactionHistory {
     }
 
     /// Records a power loss of a broker with `flush.before.ack=false`. As in Kafka, the unfinished transactions can
-    /// then commit without some of their records. The markers have synced all other transactions
-    /// (docs/design/coordinators.md).
+    /// then commit without some of their records. All other transactions are durable, because writing their markers has
+    /// synced the logs (docs/design/coordinators.md).
     public func unsyncedRecordsMayBeLost() {
         for name in unfinished.values.joined() {
             entries[name]?.mayBeIncomplete = true

@@ -104,10 +104,10 @@ package struct BackupAccess: Sendable {
         return try await perform { $0.findPoint(at: time, then: $1) }
     }
 
-    /// Passes the objects of a restore to `body`. The parts of an object include the offset ranges that are lost
-    /// because of damaged objects.
+    /// Reads the backup objects that a restore needs, and passes each object to `body`. The result also reports the
+    /// offset ranges that are lost because of damaged objects.
     ///
-    /// - Parameter readsChunks: Whether to read the selected chunks. Otherwise only missing objects and corrupt
+    /// - Parameter readsChunks: Whether to download the records too. Otherwise only missing objects and corrupt
     ///   manifests are noticed.
     func read(
         _ selection: RestoreSelection, in sequences: Range<Int64>, of chain: ChainListing,
@@ -124,10 +124,11 @@ package struct BackupAccess: Sendable {
         }
     }
 
-    /// Returns the verdict on a restore of the whole point, and shows the progress of reading the point.
+    /// Checks a restore point, and returns which topics and records a restore of it would recover or lose. Shows a
+    /// progress indicator while it reads the backup.
     ///
     /// - Parameters:
-    ///   - readsRecords: Whether to read all records, so that the verdict also covers corrupt objects.
+    ///   - readsRecords: Whether to read all records, so that the check also finds corrupt objects.
     ///   - starts: The first offset that the restore reads from the backup, if earlier records stay in tiered storage.
     func verdict(
         on source: LocatedPoint, readsRecords: Bool, starts: [LogID: Offset] = [:],
@@ -146,13 +147,13 @@ package struct BackupAccess: Sendable {
         }
     }
 
-    /// Throws unless `--accept-loss` matches every topic that lacks records.
+    /// Throws if the restore would lose records of a topic that the pattern of `--accept-loss` does not match.
     ///
     /// - Parameter outcome: The beginning of the error's sentence, such as "Nothing was restored".
     func requireAcceptance(
         of verdict: RestoreVerdict, _ arguments: Arguments, outcome: String = "Nothing was restored"
     ) async throws(ToolFailure) {
-        // The unlisted losses have an empty topic name, which the pattern `.*` matches.
+        // Losses that are not attributed to a topic have an empty topic name, which the pattern `.*` matches.
         let names = verdict.topicsWithLosses
         let rejected = Set(names).subtracting(try Self.accepted(among: names, arguments))
         guard !rejected.isEmpty else { return }
@@ -176,7 +177,7 @@ package struct BackupAccess: Sendable {
         return Set(topics.filter { pattern.matches($0.text) })
     }
 
-    /// Returns the error for a damaged object, with the nearest restore point before that object.
+    /// Returns the error for a damaged backup object. The error names the latest restore point before that object.
     func explanation(of damage: ObjectDamage) async throws(ToolFailure) -> BackupError {
         try await perform { location, then in
             location.explain(damage.error, at: damage.object) { then(.success($0)) }

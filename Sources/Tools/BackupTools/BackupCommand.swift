@@ -26,7 +26,8 @@ package enum BackupCommand: Tool {
         "from", .value("url"),
         "The backup to list, verify or test: s3://bucket/prefix or file:///path.")
     private static let clientFlags = [Flag.bootstrapServer, Flag.commandConfig]
-    /// The beginning of the error with which `list` and `verify` report the verdict of a restore.
+    /// The beginning of the error message with which `list` and `verify` report that a restore of the newest restore
+    /// point would lose records.
     private static let verdictOutcome = "A restore of the newest point would stop"
 
     package static func run(
@@ -117,7 +118,8 @@ package enum BackupCommand: Tool {
             verdict.print(to: output, isQuick: isQuick)
         }
         try await backup.requireAcceptance(of: verdict, arguments, outcome: verdictOutcome)
-        // The newest point may be in an unreadable object at the end of this chain or of a later chain.
+        // Fail if this backup chain or a later chain is damaged, because an unreadable object at its end may contain
+        // the newest restore point.
         return damagedChain < chain.number ? ExitCode.success : ExitCode.failure
     }
 
@@ -223,7 +225,7 @@ package enum BackupCommand: Tool {
         return damagedChains.isEmpty ? ExitCode.success : ExitCode.failure
     }
 
-    /// Reads a chain, and prints the result.
+    /// Reads and verifies all objects of one backup chain, and prints the result.
     private static func verify(
         _ chain: ChainListing, of backup: BackupAccess, _ output: ToolOutput
     ) async throws(ToolFailure) -> ChainReport {

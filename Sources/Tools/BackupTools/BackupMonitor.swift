@@ -12,15 +12,18 @@ internal import TextFormats
 final class BackupMonitor: Sendable {
     private struct State {
         var newestPointTime: Timestamp?
-        /// The time of the newest point on the monotonic clock, or the start of the process if there is no point yet.
+        /// The time of the newest restore point on the monotonic clock, or the start of the process if there is no
+        /// restore point yet.
         var ageOrigin = SystemClock.monotonic()
         var partitionCount = 0
         var omissions: [String] = []
         /// The partitions that could not be read completely for the newest restore point.
         var unread: [TopicPartition] = []
-        /// The time of the newest point whose objects have been read back, and that time on the monotonic clock.
+        /// The time of the newest restore point whose objects have been read back and verified, as wall-clock time and
+        /// as monotonic time.
         var verified: (time: Timestamp?, ageOrigin: Instant) = (nil, SystemClock.monotonic())
-        /// The newest damaged chain and the description of its damage, until a later chain has a verified point.
+        /// The number of the newest damaged backup chain and a description of its damage. Reset to nil once a later
+        /// chain has a verified restore point.
         var damage: (chain: Int64, description: String)?
         /// The last failure since the newest restore point.
         var problem: String?
@@ -66,7 +69,7 @@ final class BackupMonitor: Sendable {
     /// A message for the user if the newest restore point has left partitions out.
     var unreadPartitionsSentence: String? { state.withLock { $0.unreadSentence } }
 
-    /// Returns the reading of the monotonic clock at a past time of the wall clock.
+    /// Converts a past wall-clock time to the corresponding time on the monotonic clock.
     private static func ageOrigin(of time: Timestamp) -> Instant {
         SystemClock.monotonic() - max(.zero, SystemClock.wall() - time)
     }

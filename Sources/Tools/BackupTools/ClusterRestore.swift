@@ -21,7 +21,7 @@ package struct ClusterRestore: Sendable {
     private var attachment: RestoreAttachment?
     private let arguments: Arguments
     private let host: ToolContext
-    /// The cluster ID that the user has chosen, or nil to use the ID of the plan.
+    /// The cluster ID that the user has specified for the new cluster, or nil to use the ID that the restore generates.
     package var chosenClusterID: String?
 
     /// Finds the restore point that `arguments` select, and plans the new cluster. Call `checkPoint()` before a node
@@ -60,8 +60,9 @@ package struct ClusterRestore: Sendable {
         host.output.flush()
     }
 
-    /// Reads the records of the point, and prints the verdict. Throws if the point has a loss that the arguments do not
-    /// accept. The verdict covers the partitions of all nodes, so that every node reaches the same decision.
+    /// Reads the restore point, and prints which records a restore would recover or lose. Throws if records would be
+    /// lost and `--accept-loss` does not cover them. The check covers the partitions of all nodes, so that every node
+    /// reaches the same decision.
     package func checkPoint() async throws(ToolFailure) {
         let isQuick = arguments.has(BackupAccess.quickFlag.name)
         let verdict = try await backup.verdict(
@@ -88,8 +89,8 @@ package struct ClusterRestore: Sendable {
     /// The ID of the new cluster.
     package var clusterID: String { chosenClusterID ?? plan.clusterID }
 
-    /// Whether the user has chosen the cluster ID. Nodes that were restored from different plans then have the same
-    /// cluster ID, so the ID does not make them reject each other.
+    /// Whether the user has specified the new cluster's ID. Nodes that were restored from different restore points or
+    /// with different replica placements then have the same cluster ID, so the ID does not make them reject each other.
     var hasChosenClusterID: Bool { clusterID != plan.clusterID }
 
     /// The first records of the new cluster's metadata log.

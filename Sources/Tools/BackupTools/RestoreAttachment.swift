@@ -13,19 +13,20 @@ internal import TextFormats
 internal import TieredBucket
 internal import ToolKit
 
-/// The part of a cluster restore that leaves the uploaded records of tiered topics in the bucket of the source cluster
-/// (docs/design/backup.md). The attachment only reads the bucket.
+/// The step of a cluster restore that lets tiered topics keep using their remote segments in the original cluster's
+/// bucket, instead of copying these records to disk (docs/design/backup.md). This step only reads the bucket.
 struct RestoreAttachment: Sendable {
     /// The maximum size in bytes of a config value in the metadata log.
     private static let configBytesMax = Int(Int16.max)
 
     /// The first leader epoch of each tiered topic in the new cluster.
     private(set) var firstEpochs: [Identifier: LeaderEpoch] = [:]
-    /// For each partition whose first records stay in the bucket, the state at which its local log starts.
+    /// For each partition whose older records stay in the bucket, the offset, the leader epochs and the producer state
+    /// with which its local log starts.
     private(set) var localStarts: [LogID: LogContinuation] = [:]
     /// The configs that keep the new cluster from changing the bucket, and from reading beyond the restore point.
     private(set) var configs: [ConfigRecord] = []
-    /// The lines of the verdict that describe what stays in the bucket.
+    /// The lines of output that describe which records stay in the bucket.
     private(set) var report: [String] = []
     private let bucket: Bucket
 
@@ -115,11 +116,12 @@ struct RestoreAttachment: Sendable {
         let size: Int64
         /// The manifest of the last segment.
         let manifest: SegmentManifest
-        /// The state of the log at the end of the last segment.
+        /// The offset, the leader epochs and the producer state at the end of the last remote segment.
         let state: LogContinuation
     }
 
-    /// Returns the segments that can replace the first records of a partition, or nil if there are no such segments.
+    /// Returns the remote segments that cover the start of a partition, so that the restore need not write these
+    /// records to disk. Returns nil if there are no such segments.
     private mutating func prefix(
         of partition: RestorePoint.Partition, among stored: [StoredTopic.Segment]
     ) async throws(ToolFailure) -> RemotePrefix? {
@@ -185,8 +187,8 @@ struct RestoreAttachment: Sendable {
         report.append("Warning: \(error.description)")
     }
 
-    /// Returns the logs whose last remote segment ends with the batch that the backup has at the same offset. Equal
-    /// batches show that the bucket and the backup have the same history up to that offset.
+    /// Returns the partitions whose last remote segment ends with the same batch that the backup has at that offset.
+    /// Equal batches show that the bucket and the backup have the same history up to that offset.
     private mutating func confirm(
         _ prefixes: [LogID: RemotePrefix], of partitions: [RestorePoint.Partition],
         _ source: LocatedPoint, in backup: BackupAccess
@@ -220,7 +222,8 @@ struct RestoreAttachment: Sendable {
         in bucket: Bucket
     ) async -> Result<Bool, RemoteStorageError> {
         let batch: SharedBytes
-        // The restore reports an invalid chunk when it writes the chunk to the disk.
+        // Treat invalid backup data as a mismatch here. The restore reports the error later, when it writes that data
+        // to disk.
         do { batch = try chunk.batches(in: offsets) } catch { return .success(false) }
         let size = manifest.segmentSize
         guard !batch.isEmpty, batch.count <= size else { return .success(false) }

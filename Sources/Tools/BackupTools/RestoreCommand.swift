@@ -94,7 +94,7 @@ package enum RestoreCommand: Tool {
             try await restore.printPlan(formatter, logDirectories: logDirectories)
             return ExitCode.success
         }
-        // The directories are checked first, because the check of the point can take hours.
+        // Check the directories first, because checking the restore point can take hours.
         try restore.prepare(formatter, logDirectories)
         try await restore.checkPoint()
         try await restore.restoreNode(formatter, logDirectories: logDirectories)
@@ -109,8 +109,8 @@ package enum RestoreCommand: Tool {
     }
 
     /// Throws unless `--time` is the exact time of the restore point. Without `--time`, each node would restore the
-    /// point that is the newest at that moment. With a chosen cluster ID, the nodes would detect the difference only
-    /// after they have started.
+    /// point that is the newest at that moment. With an explicit `--cluster-id`, the nodes would detect the difference
+    /// only after they have started.
     private static func requireExactTime(of restore: ClusterRestore, _ arguments: Arguments)
         throws(ToolFailure)
     {

@@ -12,8 +12,8 @@ internal import Records
 internal import TextFormats
 internal import ToolKit
 
-/// `martlet backup drill`: restores a point into a temporary cluster, and compares that cluster with the source cluster
-/// through ordinary clients. The drill changes neither the backup nor the source cluster.
+/// `martlet backup drill`: restores the backup into a temporary cluster, and compares that cluster with the source
+/// cluster through ordinary clients. The drill changes neither the backup nor the source cluster.
 struct RestoreDrill {
     /// The connection to the source cluster or to the temporary cluster.
     private struct Side {
@@ -84,7 +84,8 @@ struct RestoreDrill {
             + Self.overrides.flatMap { ["--override", $0] }
     }
 
-    /// Prints the result for each topic, and returns the differences.
+    /// Compares each topic of the restored cluster with the source cluster. Prints the result for each topic, and
+    /// returns the differences.
     private func compare(_ point: RestorePoint, in restored: Side, with source: Side)
         async throws(ToolFailure) -> [String]
     {
@@ -200,7 +201,8 @@ struct RestoreDrill {
 }
 
 /// The comparison of the same offsets of a partition in the restored cluster and in the source cluster. Aborted records
-/// are compared too, because the restore aborts the transactions that the source has committed after the point.
+/// are compared too, because the restore aborts the transactions that the source committed only after the restore
+/// point.
 private struct RecordComparison {
     private(set) var equalCount: Int64 = 0
     /// The first offset at which the restored log lacks a record of the source, or has another record.

@@ -5,7 +5,8 @@ internal import TextFormats
 internal import ToolKit
 
 extension RestoreVerdict {
-    /// The text that every command prints for this verdict.
+    /// The lines that describe which topics and records a restore would recover or lose. All backup commands print
+    /// these lines.
     private var lines: [String] {
         let rows = topics.map { [$0.name.text, String($0.partitionCount), String($0.offsetCount)] }
         let restored = Set(topics.map(\.name))
@@ -33,7 +34,9 @@ extension RestoreVerdict {
             + sentences.map { "Warning: \($0)" }
     }
 
-    /// - Parameter isQuick: Whether the verdict was made without reading the records.
+    /// Prints which topics and records a restore would recover or lose.
+    ///
+    /// - Parameter isQuick: Whether the restore point was checked without reading the records.
     func print(to output: ToolOutput, isQuick: Bool = false) {
         for line in lines { output.line(line) }
         if isQuick { output.line("Because of --quick, this verdict omits corrupt objects.") }

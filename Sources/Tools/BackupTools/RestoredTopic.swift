@@ -8,9 +8,11 @@ internal import Records
 internal import TextFormats
 internal import ToolKit
 
-/// One topic of a `TopicRestore`: its content in the restore point, and the operations on the new topic's configs.
+/// One topic that is restored into a running cluster. This type describes the topic's content in the restore point, and
+/// creates and configures the new topic.
 struct RestoredTopic {
-    /// The size limit of a batch while the topic is being filled, which must hold the topic's largest record.
+    /// The minimum `max.message.bytes` of the topic while it is being restored. The limit must allow the topic's
+    /// largest record.
     private static let recordBytesMax: Int64 = 64 << 20
     private static let sizeLimitKey = "max.message.bytes"
 
@@ -18,7 +20,7 @@ struct RestoredTopic {
     let target: Identifier
     /// The partitions in ascending order.
     let partitions: [RestorePoint.Partition]
-    /// The committed offsets of each partition's groups.
+    /// The committed offsets of the consumer groups, by partition index and group ID.
     let groupOffsets: [Int32: [Identifier: GroupOffset]]
     private let point: RestorePoint
 
@@ -70,8 +72,8 @@ struct RestoredTopic {
 
     private var sizeLimit: String { String(Self.recordBytesMax + identity % 1_000_000) }
 
-    /// The configs of the new topic while it is being filled. With these configs, the topic accepts and keeps every
-    /// record. The exact value of `max.message.bytes` identifies this restore.
+    /// Returns the configs of the new topic while its records are being restored. With these configs, the topic accepts
+    /// and keeps every record. The exact value of `max.message.bytes` identifies this restore.
     private func temporaryConfigs(keepsOffsets: Bool, liftsTimestampLimits: Bool = true)
         -> [(key: String, value: String)]
     {
@@ -128,8 +130,8 @@ struct RestoredTopic {
         }
     }
 
-    /// Throws unless an interrupted run of this restore has created the new topic. Returns whether that run keeps the
-    /// offsets.
+    /// Checks that the target topic was created by an interrupted run of this restore, and throws otherwise. Returns
+    /// true if that run preserves the records' original offsets.
     func checkIsUnfinished(_ admin: Admin) async throws(ToolFailure) -> Bool {
         let existing = try await admin.requireTopic(target)
         let limits = try await requireSuccess(
@@ -144,8 +146,8 @@ struct RestoredTopic {
         return producers[target] == String(producerID.rawValue)
     }
 
-    /// Sets the log start offsets, and replaces the temporary configs with the topic's own configs, except for its
-    /// retention. Other producers can write to the topic afterwards.
+    /// Completes the restore of the topic. Sets the log start offsets, and replaces the temporary configs with the
+    /// topic's original configs, except for its retention. Other producers can write to the topic afterwards.
     func finish(_ admin: Admin, keepsOffsets: Bool) async throws(ToolFailure) {
         let starts = partitions.filter { keepsOffsets && $0.cut.offsets.lowerBound > .zero }.map {
             (

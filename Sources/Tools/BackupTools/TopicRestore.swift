@@ -66,7 +66,8 @@ struct TopicRestore {
                 guard let filter = filters[chunk.log] else { return }
                 try await writer.add(filter.committedBatches(in: chunk), to: chunk.log)
             case .lost(let range):
-                // The operator has not accepted the loss of an object that was damaged after the first pass.
+                // Stop if an object became damaged after the first pass over the backup, because the operator has not
+                // accepted that loss.
                 if !lost.contains(where: { $0.log == range.log && $0.offsets == range.offsets }) {
                     throw TopicWriter.interruption(range.sentence)
                 }
@@ -87,7 +88,8 @@ struct TopicRestore {
         }
     }
 
-    /// Runs the first pass, prints the verdict, and throws if the verdict has a loss that is not accepted.
+    /// Reads the backup once to find the aborted transactions and the damaged objects, and prints which records the
+    /// restore would recover or lose. Throws if records would be lost and `--accept-loss` does not cover them.
     private func examineBackup() async throws(ToolFailure) -> (
         [LogID: CommittedRecordFilter], lost: [LostRange], size: Int64
     ) {
@@ -142,8 +144,8 @@ struct TopicRestore {
         }
     }
 
-    /// Throws unless the cluster can receive all topics. Finds the positions of an interrupted restore, and returns the
-    /// topics that must be created. Changes nothing.
+    /// Checks that the cluster can receive all topics, and throws otherwise. Also finds the offsets that an interrupted
+    /// restore has reached. Returns the topics that must be created, and changes nothing in the cluster.
     private func checkTargets(
         of writer: inout TopicWriter, _ admin: Admin, _ replicationFactor: Int?
     )

@@ -7,22 +7,23 @@ internal import Ports
 internal import Records
 internal import ToolKit
 
-/// The driver of the `PartitionRewriter`s of a `TopicRestore`. The writer collects records, and sends the batches of
-/// several partitions concurrently. Each partition has one batch in flight.
+/// The writer that produces restored records to a running cluster, using one `PartitionRewriter` per partition. It
+/// collects records, and sends the batches of several partitions concurrently. Each partition has one batch in flight.
 struct TopicWriter {
     private struct Target {
         let partition: TopicPartition
         let keepsOffsets: Bool
         var rewriter: PartitionRewriter
-        /// The last record that an interrupted restore has written, if the topic does not keep its offsets. The writer
-        /// compares this record with the backup's record, because another producer may have written to such a topic.
+        /// The last record in the target partition when an interrupted restore is resumed without preserving offsets.
+        /// The writer must compare this record with the backup, because another producer may have written to the topic.
         var unchecked: ConsumerRecord?
     }
 
     private static let pendingBytesMax = 16 << 20
-    /// The memory that a chunk is assumed to retain beyond its records, because the chunk is part of a larger read.
+    /// The estimated memory overhead of one chunk of backup data beyond its records. A chunk keeps a part of a larger
+    /// download in memory.
     private static let chunkOverheadBytes = 16 << 10
-    /// The memory of a record beyond its key, value and headers.
+    /// The estimated memory overhead of one record beyond its key, value and headers.
     private static let recordOverheadBytes = 100
     private static let concurrentPartitionsMax = 16
     private static let retryDelay = Duration.milliseconds(200)

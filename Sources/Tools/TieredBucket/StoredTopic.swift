@@ -17,21 +17,22 @@ package struct StoredTopic {
 
     package let name: Identifier
     package let id: TopicID
-    /// The usable segments in the order of the listing, including the segments that have a deletion mark.
+    /// The usable segments in the order of the listing, including the segments that are marked as deleted.
     package var segments: [Segment] = []
-    /// One sentence for each segment that has a manifest but is damaged.
+    /// One message for each segment that has a manifest but is damaged.
     package var damage: [String] = []
-    /// One sentence for each pair of segments that have different records at the same offset and leader epoch.
+    /// One message for each pair of segments that have different records at the same offset and leader epoch.
     package var conflicts: [String] = []
     /// The keys of the objects that belong to a segment without a manifest. An interrupted upload leaves such objects.
     var unfinishedKeys: [String] = []
-    /// The segments to which `unfinishedKeys` belong.
+    /// The segments that have objects in the bucket but no manifest.
     var unfinished: [RemoteSegmentName] = []
-    /// One sentence for each segment that has a deletion mark and a manifest, but is damaged.
+    /// One message for each segment that is marked as deleted and still has a manifest, but is damaged.
     package var damageOfDeletedSegments: [String] = []
 
-    /// True if segments without a manifest hold offsets that no intact segment holds, other than one interrupted upload
-    /// at the end of a partition. Such segments remain if the bucket was copied incompletely.
+    /// True if the bucket appears to have lost segment manifests, as after an incomplete copy of the bucket. This is
+    /// the case if segments without a manifest have offsets that no intact segment covers. One interrupted upload at
+    /// the end of a partition does not count.
     package var lacksManifests: Bool {
         let intact = Dictionary(grouping: segments, by: \.partition)
         return Dictionary(grouping: unfinished, by: \.partition).contains { partition, names in
@@ -61,7 +62,7 @@ package struct StoredTopic {
             .map { (number: $0.key, segments: $0.value) }.sorted { $0.number < $1.number }
     }
 
-    /// Splits the segments of one partition at each offset that no segment contains.
+    /// Groups the segments of one partition into runs with contiguous offsets. A new run starts after each offset gap.
     package static func runs(of segments: [Segment]) -> [(
         offsets: Range<Offset>, segments: [Segment]
     )] {
@@ -79,8 +80,8 @@ package struct StoredTopic {
         return runs
     }
 
-    /// Returns the segment at whose end a partition continues. After an unclean election, the segment with the highest
-    /// leader epoch can end below a discarded segment.
+    /// Returns the segment after which the partition's log continues, which is the last segment of the highest leader
+    /// epoch. After an unclean election, that segment can end below a segment that the election has discarded.
     package static func newest(among segments: [Segment]) -> Segment? {
         segments.max {
             ($0.metadata.lastEpoch, $0.metadata.endOffset) < (
@@ -156,12 +157,12 @@ extension Bucket {
         return topics.sorted { $0.key < $1.key }.map(\.value)
     }
 
-    /// Returns `topic` without the segments that conflict with each other or with the indexed segments of their
-    /// partition, and lists these conflicts in the result (docs/design/tiered-storage.md).
+    /// Returns `topic` without the segments that conflict with each other or with the segments in their partition's
+    /// remote log metadata, and lists these conflicts in the result (docs/design/tiered-storage.md).
     ///
     /// - Parameters:
     ///   - isCompared: Returns false for a segment that the caller does not use.
-    ///   - indexed: Returns the indexed segments of a partition.
+    ///   - indexed: Returns the segments that the remote log metadata lists for a partition.
     package func removingConflicts(
         from topic: StoredTopic,
         among isCompared: (StoredTopic.Segment) -> Bool = { !$0.listed.isDeleted },

@@ -82,7 +82,8 @@ enum ConsoleCommand: Tool {
         } catch {
             throw .failed(error.description)
         }
-        // The console's messages name the settings of a node, so these settings also work in the client properties.
+        // Fall back to the node setting of the same meaning in the client properties, because the console's messages
+        // refer to these settings.
         func values(_ flag: String, or setting: String) -> [String] {
             let listed = (properties[setting] ?? "").split { $0 == "," || $0 == " " }
             return arguments.has(flag) ? arguments.values(flag) : listed.map(String.init)

@@ -1,6 +1,7 @@
 internal import Model
 
-// The detection of deleted and recreated topics, and the queue of notices (docs/design/client.md).
+// The consumer's detection of deleted and recreated topics, and its queue of the notices that report such events to the
+// application (docs/design/client.md).
 
 extension ConsumerStateMachine {
     /// How long a broker may lag behind the others before its metadata counts as current.

@@ -92,7 +92,8 @@ package struct FetchSessionHandler: Sendable {
     /// Discards the fetch session after the broker rejected it.
     mutating func reset() { self = FetchSessionHandler() }
 
-    /// Returns the partitions that a request removes from the session, grouped by topic.
+    /// Returns the `ForgottenTopics` field of a Fetch request, which removes the partitions in `entries` from the fetch
+    /// session.
     package static func forgottenTopics(_ entries: [Entry]) -> [FetchRequest
         .ForgottenTopic]
     {

@@ -33,7 +33,8 @@ final class PartitionBatchQueue {
     /// True while the queue is in the producer's `active` list. A queue is added when it receives a record and removed
     /// when it becomes idle.
     var isActive = false
-    /// The end of the retry backoff. A leader change or a request timeout ends the backoff early.
+    /// The time at which this partition's retry backoff ends. A leader change or a request timeout ends the backoff
+    /// early.
     var notBefore = Instant.zero
     /// The time since which the metadata has not listed this partition. Either the topic was recreated with fewer
     /// partitions, or the metadata came from a lagging server.

@@ -26,9 +26,10 @@ extension ProducerStateMachine {
 
     /// Handles a request that got no response. Retries its batches if the error is retriable, and fails them otherwise.
     ///
-    /// After a request timeout, all partitions retry as soon as the broker is connected again. With separate backoffs,
-    /// the first partition to retry would take all in-flight requests of a slow broker. The requests of the other
-    /// partitions would then wait behind these requests, and would time out in every attempt.
+    /// After a request timeout, all partitions retry together as soon as the client has reconnected to the broker. With
+    /// a separate backoff for each partition, the first partition to retry would use up the limit of in-flight requests
+    /// to a slow broker. The requests of the other partitions would then wait behind these requests, and would time out
+    /// in every attempt.
     mutating func requestFailed(
         _ id: UInt64, _ error: ClientError, network: NetworkClient, metadata: inout MetadataCache,
         now: Instant, effects: inout [ClientEffect]

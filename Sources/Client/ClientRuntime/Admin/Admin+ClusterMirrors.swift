@@ -6,9 +6,10 @@ internal import Wire
 internal import WireMessages
 
 extension Admin {
-    /// Executes a command about cluster mirrors on any broker.
+    /// Sends a command that describes or changes cluster mirrors to any broker, and returns the result.
     ///
-    /// - Throws: `rejected` with UNSUPPORTED_VERSION if the broker has no cluster mirrors, such as a Kafka broker.
+    /// - Throws: `rejected` with UNSUPPORTED_VERSION if the broker does not support cluster mirrors, as with Apache
+    ///   Kafka.
     package func execute(_ command: ClusterMirrorCommand) async throws(ClientError)
         -> ClusterMirrorResult
     {

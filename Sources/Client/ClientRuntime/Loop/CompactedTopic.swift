@@ -12,10 +12,10 @@ internal import WireMessages
 ///     topic.start(receive: { key, value, offset in … }, then: { error in … })
 ///     topic.write([(key, value)]) { error in topic.readToEnd { error in … } }
 ///
-/// The reader returns only committed records, so `readToEnd` also waits for the transactions that are open. While the
-/// topic is deleted, and permanently after it was created again, all operations fail with `deletion`. They also fail
-/// permanently after a truncation has removed records that were already received, unless the owner has set
-/// `discardState`.
+/// The reader returns only committed records, so `readToEnd` also waits for the transactions that are open. All
+/// operations fail with the error in `deletion` while the topic is deleted. The failure is permanent if the topic is
+/// then created again. The failure is also permanent if a truncation has removed records that the service has already
+/// received, unless the service has set `discardState`.
 public final class CompactedTopic {
     public typealias Completion = (ClientError?) -> Void
     /// The receiver of records. A null key is passed as an empty key.
@@ -36,8 +36,9 @@ public final class CompactedTopic {
     /// The interval at which a pending read looks up the end offsets again, because a truncation can lower them.
     private static let endOffsetsRefreshInterval = Duration.seconds(1)
 
-    /// Called after a truncation has removed records that were already received, for example in the failback of a
-    /// cluster mirror. The owner must discard its state, and then receives all records of the topic again.
+    /// Called after a log truncation has removed records that the service has already received, for example in the
+    /// failback of a cluster mirror. The service must discard its in-memory state, and then receives all records of the
+    /// topic again.
     public var discardState: (() -> Void)?
 
     private let topic: InternalTopic
@@ -53,7 +54,8 @@ public final class CompactedTopic {
     private var readCount = 0
     private var partitionCount = 0
     private var isCheckScheduled = false
-    /// The reason why the owner's state can never match the topic again, or nil.
+    /// The error message if the topic was recreated or truncated, so that the state that the service has built from its
+    /// records is permanently invalid. Nil otherwise.
     private var invalidation: String?
     private var isClosed = false
 
@@ -70,8 +72,8 @@ public final class CompactedTopic {
 
     private var loop: any EventLoop { runtime.loop }
 
-    /// The error that describes the deletion or the truncation of the topic, or nil if the topic that was opened still
-    /// has the records that were received.
+    /// The error with which operations fail after the topic was deleted, recreated or truncated. Nil if the original
+    /// topic still exists and has all records that this reader has received.
     public var deletion: ClientError? {
         let message = invalidation ?? (consumer.isDeleted(topic.name) ? deletionMessage : nil)
         return message.map { .rejected(.unknownTopicOrPartition, message: $0) }
@@ -221,7 +223,7 @@ extension CompactedTopic {
         if case .recordsLost(_, let expected, let actual) = notice, actual < expected {
             return handleTruncation(notice)
         }
-        // The records of the new topic are unrelated to the state that the owner has built.
+        // The recreated topic's records are unrelated to the state that the service has built from the old topic.
         if case .topicRecreated = notice { invalidation = deletionMessage }
         guard let deletion else { return log.error("internalTopicRecordsLost", ["cause": notice]) }
         log.error("internalTopicDeleted", ["cause": deletion])

@@ -9,8 +9,8 @@ public import TextFormats
 /// of the command-line tools validate both forms.
 @usableFromInline
 package struct ResolvedConfiguration: Sendable {
-    // `@usableFromInline` permits this file's public imports, which generic specialization needs
-    // (docs/design/streams.md).
+    // `@usableFromInline` allows this file to import its modules publicly. The compiler needs these public imports to
+    // specialize generic code in other modules (docs/design/streams.md).
     @usableFromInline package let properties: Properties
     let shutdownTimeout: Duration
     package let instrumentation: Instrumentation

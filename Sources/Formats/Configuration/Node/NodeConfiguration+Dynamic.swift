@@ -3,11 +3,12 @@ internal import TextFormats
 
 extension NodeConfiguration {
     /// Returns the configuration that results if the dynamic listener, TLS and SASL configs in `dynamic` are written
-    /// into `server.properties`. Call it on the configuration that the node started with.
+    /// into `server.properties`. Call this method on the configuration that the node started with.
     ///
     /// - Parameter renewedSecrets: The settings of `server.properties` whose secret files have changed since the start.
-    /// - Throws: if a node could not start with the result, or if it changes something that is fixed at startup: a
-    ///   controller listener, the security protocol of a listener, or the presence of an advertised listener.
+    /// - Throws: if a node could not start with the result, or if the result changes something that is fixed at
+    ///   startup: a controller listener, the security protocol of a listener, or the presence of an advertised
+    ///   listener.
     public func applyingListenerConfigs(
         of dynamic: BrokerSettings, renewedSecrets: [String: String] = [:]
     ) throws(InvalidConfiguration) -> NodeConfiguration {

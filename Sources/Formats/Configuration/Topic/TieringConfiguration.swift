@@ -26,8 +26,8 @@ extension BrokerSettings {
 
     /// The grace period between the deletion of a remote segment and the removal of its objects.
     ///
-    /// An explicit `log.segment.delete.delay.ms` states how long the operator wants deleted segments to stay, so that
-    /// setting takes precedence over the default.
+    /// The value is `remote.log.delete.delay.ms`. If the operator has set only `log.segment.delete.delay.ms`, that
+    /// setting applies instead.
     public var remoteDeleteDelay: Duration {
         let (own, local) = ("remote.log.delete.delay.ms", "log.segment.delete.delay.ms")
         return duration(explicitValue(own) == nil && explicitValue(local) != nil ? local : own)

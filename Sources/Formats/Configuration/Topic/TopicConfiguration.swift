@@ -54,7 +54,8 @@ public struct TopicConfiguration: Hashable, Sendable {
     public var throttledLeaders: ThrottledReplicas
     /// The replicas that are throttled as followers while they are out of sync.
     public var throttledFollowers: ThrottledReplicas
-    /// The only producer that may write while a restore fills the topic, or nil. Specific to Martlet.
+    /// The only producer ID that may write to the topic while the topic is being restored from a backup, or nil if no
+    /// restore is in progress. Specific to Martlet.
     public var restoringProducerID: Int64?
     /// The retention limit per partition in bytes, or nil for no limit.
     public var retentionBytes: Int?

@@ -168,7 +168,8 @@ final class SchemasTopicReader {
             })
     }
 
-    /// Empties the store after a truncation of the topic. Another schema may now have the ID of a removed schema.
+    /// Empties the schema store after the schemas topic was truncated, so that the store is rebuilt from the topic. The
+    /// ID of a truncated schema may since have been assigned to another schema.
     private func rebuildStore() {
         store.state.withLock { $0.removeAll() }
         (nextOffset, hasLoaded) = (.zero, false)

@@ -40,8 +40,9 @@ public struct SchemaStore: Sendable {
         let content: SchemaContent
     }
 
-    /// The highest value to which a single record can raise a context's ID counter. This limit leaves 134 million IDs
-    /// for new schemas, even after a forged record or an import with a very high ID (docs/design/schema-registry.md).
+    /// The highest value to which a single record can raise the schema ID counter of a schema context. This limit
+    /// leaves 134 million IDs for new schemas, even after a forged record or an import with a very high ID
+    /// (docs/design/schema-registry.md).
     static let counterJumpMax = Int32.max - (1 << 27)
 
     /// The number of applied records, excluding writer claims. Equal revisions imply that the schemas are unchanged.
@@ -72,7 +73,7 @@ public struct SchemaStore: Sendable {
     /// The number of subjects, including soft-deleted subjects.
     public var subjectCount: Int { subjects.count }
 
-    /// Discards the effects of all records. The revision increases, so that a pending change that was validated against
+    /// Resets the store to its empty state. The revision increases, so that a pending change that was validated against
     /// the earlier contents is validated again.
     mutating func removeAll() {
         let next = revision + 1

@@ -15,11 +15,11 @@ public struct FencedBatch: Hashable, Sendable {
 /// reads its own claim as the last claim has therefore read every record that other instances can ever append, until
 /// the next claim. Safety does not depend on the election, which only keeps instances from fencing each other in turns.
 ///
-/// A token encodes the producer ID and the 15 bits of the epoch. The last epoch of a producer ID is claimed but never
-/// used, which fences that producer ID before the next one starts.
+/// The fencing token in a claim encodes the producer ID and the 15 bits of the epoch. The last epoch of a producer ID
+/// is claimed but never used, which fences that producer ID before the next one starts.
 ///
-/// The last claim in the log is only a hint for the next token, because it may be forged or lost to compaction. If it
-/// is wrong, the broker's responses lead to a usable token after a few claims per producer ID that has been used.
+/// The last claim in the log is only a hint for the next token, because it may be forged or lost to compaction. If the
+/// hint is wrong, the broker's responses lead to a usable token after a few claims per producer ID that has been used.
 public struct WriterFence: Sendable {
     /// The first producer ID that writers use. Controllers allocate IDs from 0 upwards and never reach this ID.
     private static let firstProducerID: Int64 = 0x7352 << 48

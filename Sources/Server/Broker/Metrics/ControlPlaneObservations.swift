@@ -8,8 +8,8 @@ internal import Ports
 internal import Raft
 internal import ServerCore
 
-/// The part of a node's view of the cluster that only the metadata loop can read. The metadata loop only copies the
-/// metadata image, and another loop examines the image's partitions.
+/// The inputs of the health checks that can be read only on the metadata loop, such as the metadata image and the
+/// quorum's state. The metadata loop only copies the image, and another event loop examines the image's partitions.
 struct ControlPlaneObservations: Sendable {
     let image: MetadataImage
     let quorum: QuorumState
@@ -28,7 +28,8 @@ struct ControlPlaneObservations: Sendable {
         if let description = raft.description(wallTime: loop.wallTime) {
             quorum = .described(QuorumObservation(description))
         } else if reachesNoLeader, !controlPlane.hasPeerWithController {
-            // The tools also report no leader if none of the reachable brokers is in contact with a controller.
+            // Report "no leader" under the same condition as the command-line tools: no reachable broker is in contact
+            // with a controller.
             quorum = .noLeader
         } else {
             quorum = .unknown(reason: "this node is not the quorum leader")
@@ -50,7 +51,7 @@ extension QuorumObservation {
 }
 
 extension ClusterObservations {
-    /// Creates a node's view of the cluster.
+    /// Creates the input of the health checks from one node's own state and its copy of the cluster metadata.
     ///
     /// - Parameter includesMetadata: False to omit the other brokers and the topics, because the image may be stale.
     init(

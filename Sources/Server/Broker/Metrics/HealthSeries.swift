@@ -8,8 +8,8 @@ internal import RequestDispatch
 internal import ServerCore
 internal import Telemetry
 
-/// The builder of the series that show the health model's findings (docs/design/health.md) and the progress of the
-/// cluster mirrors. Confined to the collector's loop.
+/// The builder of the metrics that report the results of the health checks (docs/design/health.md) and the progress of
+/// the cluster mirrors. Confined to the event loop of the `MetricsCollector`.
 final class HealthSeries {
     private enum Part: Sendable {
         case shard(ShardObservations)
@@ -20,7 +20,8 @@ final class HealthSeries {
     private let shards: [LoopBound<Shard>]
     private let storage: BrokerStorage
     private let loop: any EventLoop
-    /// The shards that have not returned their observations yet. These shards receive no further request until then.
+    /// The indexes of the shards that have not responded to the previous request for their health data. Such a shard
+    /// receives no further request until it has responded.
     private var busyShards: Set<Int> = []
     private var isControlPlaneBusy = false
 
@@ -28,7 +29,8 @@ final class HealthSeries {
         (self.node, self.shards, self.storage, self.loop) = (node, shards, storage, loop)
     }
 
-    /// Observes the node and its view of the cluster, and calls `done` within `timeout`.
+    /// Collects the health data of this node and its view of the cluster, and calls `done` with the resulting metric
+    /// samples within `timeout`.
     func collect(timeout: Duration, _ done: @escaping ([MetricSample]) -> Void) {
         let results = PartialResults<Part>(on: loop)
         let bound = LoopBound((series: self, results: results), on: loop)
@@ -58,7 +60,8 @@ final class HealthSeries {
         }
     }
 
-    /// Calls `done` on another loop. `done` receives nil if the node has not created its control plane yet.
+    /// Reads the control plane's health data on the metadata loop, and passes the data to `done`. `done` runs on a
+    /// different loop than the caller, and receives nil if the node has not created its control plane yet.
     private func observeControlPlane(
         _ done: @escaping @Sendable (ControlPlaneObservations?) -> Void
     ) {
@@ -79,7 +82,8 @@ final class HealthSeries {
         let own = NodeObservations(of: node, storage, observed, on: loop)
         var cluster = ClusterObservations(
             of: node, own, view, includesMetadata: view?.hasCurrentMetadata == true, at: loop.now)
-        // Omit this failure during a stall, because the separate finding about the stall names the cause.
+        // Do not report the unresponsive event loop while the node is stalled, because the stall is reported separately
+        // and with its cause.
         if view == nil || observed.count < shards.count, own.stall == nil {
             cluster.topicsFailure = "an event loop did not respond"
         }

@@ -25,7 +25,8 @@ package final class MetricsCollector {
     ]
 
     private let node: Node
-    /// Whether the page has the series with names of topics, groups, users and clients (docs/design/security.md).
+    /// Whether the `/metrics` response includes the series whose labels contain names of topics, groups, users and
+    /// clients (docs/design/security.md).
     private let includesNames: Bool
     private let shards: [LoopBound<Shard>]
     private let loop: any EventLoop

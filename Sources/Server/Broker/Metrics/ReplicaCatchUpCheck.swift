@@ -7,8 +7,8 @@ internal import RequestDispatch
 internal import ServerCore
 internal import Synchronization
 
-/// The last condition of `/ready`: this broker's replicas have caught up, so that they keep no other broker from being
-/// safe to stop (docs/design/health.md).
+/// The last check of the readiness probe `/ready`. It passes once this broker's replicas have caught up far enough that
+/// another broker can be stopped safely, as in a rolling restart (docs/design/health.md).
 ///
 /// The check applies only until it has passed once. A broker that falls behind later still serves its clients, and all
 /// brokers can fall behind at the same time.
@@ -48,7 +48,7 @@ final class ReplicaCatchUpCheck: Sendable {
             hasPassed.store(true, ordering: .relaxed)
             return nil
         }
-        // The probe needs no authentication, so the reason names no topic.
+        // The readiness probe is unauthenticated, so the response must not contain topic names.
         return "catching up with the leaders of \(counted(count, "partition"))"
     }
 }

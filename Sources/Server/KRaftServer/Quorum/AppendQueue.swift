@@ -14,7 +14,7 @@ final class AppendQueue: Sendable {
 
     enum Rejection: Error, Equatable {
         case notLeader
-        /// Raft has written control records at the offset for which the batches were encoded.
+        /// The batches were encoded for an offset that Raft has meanwhile used for its own control records.
         case offsetTaken
         /// The queue has reached `bytesMax`, or its batches could not be written because the disk is full.
         case full
@@ -34,7 +34,8 @@ final class AppendQueue: Sendable {
     /// The offset that the next appended record will get.
     var nextOffset: Offset { state.withLock { $0.nextOffset } }
 
-    /// Adds batches whose records have the offsets `offsets`.
+    /// Appends encoded batches to the queue. `offsets` is the offset range of their records, and must start at
+    /// `nextOffset`.
     func add(_ batches: [SharedBytes], at offsets: Range<Offset>, in term: Term) throws(Rejection) {
         try state.withLock { (state) throws(Rejection) in
             guard state.term == term else { throw .notLeader }
@@ -51,7 +52,8 @@ final class AppendQueue: Sendable {
         state.withLock { $0 = State(term: term, nextOffset: nextOffset) }
     }
 
-    /// Passes the queued batches and the offset that follows them to `write`, and removes them unless `write` throws.
+    /// Passes the queued batches and the offset after their last record to `write`. Removes the batches from the queue
+    /// unless `write` throws.
     ///
     /// `write` may add control records, and returns the new end of the log. It runs under the lock, so that no append
     /// can take the offsets of these control records.

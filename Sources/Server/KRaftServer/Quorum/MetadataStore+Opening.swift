@@ -47,8 +47,8 @@ extension MetadataStore {
         return try open()
     }
 
-    /// Returns true if the newest snapshot lies beyond everything that the log has synced, as after a quorum recovery.
-    /// The log is then discarded, so its damage does not matter.
+    /// Returns true if the newest snapshot ends after the last synced offset of the metadata log, as after a quorum
+    /// recovery. The snapshot then replaces the log, so corruption in the log does not matter.
     private static func isLogSuperseded(
         _ files: LogStorage.SnapshotStore, on fileSystem: any FileSystem
     ) throws(MetadataStoreError) -> Bool {
@@ -66,8 +66,9 @@ extension MetadataStore {
     /// Creates or removes the marker files that restrict the elections of a controller that may have lost records or
     /// its vote (docs/design/quorum.md and decision 0146). Call this before the Raft state machine is created.
     ///
-    /// - Parameter partitionDirectories: The log directories that hold the node's partitions. A partition log proves
-    ///   that the node has lost its metadata, unless a restore wrote the log. A node without partition logs may be new.
+    /// - Parameter partitionDirectories: The log directories that hold the node's partitions. If the metadata log is
+    ///   empty, a partition log proves that the node has lost its metadata, unless a restore wrote the partition log. A
+    ///   node without partition logs may be new.
     /// - Returns: True if the log is shorter than it was in an earlier run of the node.
     @discardableResult
     package func updateMarkers(
@@ -125,7 +126,7 @@ extension MetadataStore {
                     .metadataOffset()
                 checkpointed = max(checkpointed, offset ?? .zero)
             } catch {
-                // The log loader reports the corrupt file or the failed directory.
+                // Skip this directory. The log loader reports the corrupt file or the failed directory later.
                 continue
             }
         }

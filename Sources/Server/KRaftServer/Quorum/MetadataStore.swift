@@ -12,7 +12,7 @@ package enum MetadataStoreError: Error, CustomStringConvertible {
     case log(LogError)
     case corrupt(path: String, cause: String)
     case tooNew(path: String, unsupportedFeature: String)
-    /// The log of the only controller has lost synced records. The value describes the damage.
+    /// The metadata log of the quorum's only controller has lost synced records. The string describes the damage.
     case lostRecords(String)
 
     package var description: String {
@@ -42,8 +42,8 @@ package final class MetadataStore {
     let openedAt: Timestamp
     package let dataLossMarker: DataLossMarker
     let newVoterMarker: NewVoterMarker
-    /// The metadata offset that the high watermark checkpoints contained at startup. Zero if the log ended below that
-    /// offset.
+    /// The highest metadata offset that the high watermark checkpoint files contained at startup. Zero if the metadata
+    /// log ended below that offset, which means that the log was rolled back.
     var checkpointedEnd = Offset.zero
     /// The disk space reserved for the metadata log.
     package var reserve: DiskReserve?

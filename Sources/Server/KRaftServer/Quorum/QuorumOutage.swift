@@ -51,8 +51,8 @@ struct QuorumOutage {
                 [.checkSlowDisk]
             )
         }
-        // Silent voters and a slow election do not show that metadata is lost, but a wiped voter does
-        // (docs/design/health.md).
+        // Suggest a quorum recovery only if a voter has lost its disk. Unresponsive voters and a slow election are no
+        // evidence that metadata is lost (docs/design/health.md).
         let recovery: [Remedy] = wipedVoters.isEmpty ? [] : [.recoverQuorum]
         guard voters.count - silent.count < majority else {
             return (

@@ -17,8 +17,8 @@ package enum QuorumProtocol {
     /// fields. The replica ID is in `replicaState` from version 15 on.
     static let fetchVersions: ClosedRange<Int16> = 17...18
     static let fetchSnapshotVersions: ClosedRange<Int16> = 1...1
-    /// The tag of the Fetch request field that holds the origin of the follower's log in four bytes
-    /// (docs/design/quorum.md). It is far above the tags that Kafka assigns.
+    /// The tag of the private Fetch request field that identifies the follower's metadata log by the four-byte checksum
+    /// of its first batch (docs/design/quorum.md). The number is far above the tags that Kafka assigns.
     static let logOriginTag: UInt32 = 0x4d6a
 }
 

@@ -10,8 +10,8 @@ internal import ServerCore
 internal import Telemetry
 internal import Wire
 
-/// The metadata loop's access to the quorum, like Kafka's interface of the same name. The client encodes the
-/// controller's records for the `RaftDriver` on the quorum loop, and decodes committed batches for the listener.
+/// The interface through which the metadata loop uses the Raft quorum, like Kafka's `RaftClient`. The client encodes
+/// the controller's records for the `RaftDriver` on the quorum loop, and decodes committed batches for the listener.
 /// Confined to the metadata loop.
 ///
 /// No method waits for the quorum loop. The client's view of the quorum can be newer than the listener's last
@@ -40,7 +40,7 @@ package final class RaftClient {
         driver.client = WeakLoopBound(self, on: loop)
     }
 
-    /// A copy of the state machine as of the quorum loop's latest event.
+    /// A copy of the Raft state machine, taken after the latest event that the quorum loop has handled.
     package var raft: Raft { status.raft }
 
     /// True if this node has been without a quorum leader for at least `QuorumOutage.reportDelay`.
@@ -113,7 +113,8 @@ package final class RaftClient {
         at firstOffset: Offset? = nil
     ) throws(ProposeError) -> Offset {
         precondition(!records.isEmpty, "an append must contain records")
-        // Each further attempt follows a change of the voters, and such a change takes at least one commit.
+        // The loop repeats only if a change of the voter set has taken the offset. Each such change needs at least one
+        // commit, so the loop cannot spin.
         while true {
             let base = firstOffset ?? appendQueue.nextOffset
             let (batches, end): ([SharedBytes], Offset)

@@ -2,11 +2,14 @@ package import Model
 internal import Ports
 internal import Raft
 
-/// The callers that wait until the voters have confirmed this node's leadership (`Raft.confirmedAt`).
+/// Confirms with a majority of the voters that this node is still the leader, and queues the callers that wait for that
+/// confirmation (`Raft.confirmedAt`).
 extension RaftDriver {
-    /// The maximum number of callers that wait for a confirmation. Further callers receive false.
+    /// The maximum number of callers that may wait for the voters to confirm this node's leadership. Further callers
+    /// immediately receive false.
     private static let confirmationWaitersMax = 10_000
-    /// The age at which a caller causes the renewal of the confirmation, so that later callers do not have to wait.
+    /// The age of the voters' last confirmation of this node's leadership at which `confirmLeadership` requests a new
+    /// confirmation. The early renewal means that later callers do not have to wait.
     static let confirmationRenewalAge = Duration.milliseconds(150)
 
     struct ConfirmationWaiter {

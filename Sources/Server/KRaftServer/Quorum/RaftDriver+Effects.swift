@@ -58,7 +58,8 @@ extension RaftDriver {
         }
     }
 
-    /// Writes `quorum-state` on the flusher thread. `completion` receives the error, if any, and the duration.
+    /// Writes the `quorum-state` file on the flusher thread. `completion` receives the error, if any, and the duration
+    /// of the write.
     func storeElectionState(
         _ state: ElectionState,
         _ completion: @escaping @Sendable (RaftDriver, LogError?, Duration) -> Void

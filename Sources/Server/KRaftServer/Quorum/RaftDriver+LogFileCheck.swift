@@ -13,7 +13,7 @@ extension RaftDriver {
         }
     }
 
-    /// False while an effect on another thread may be changing the log's files.
+    /// True if no background operation can be changing the files of the metadata log.
     private var areLogFilesSettled: Bool { !isSuspended && !isSettingAside }
 
     private func checkLogFile() {
@@ -31,7 +31,8 @@ extension RaftDriver {
     private func logFileChecked(exists: Bool) {
         guard !isStopped else { return }
         do throws(LogError) {
-            // The log may have been truncated or replaced by a snapshot since the path was read.
+            // Check the file again, because a truncation or a snapshot may have replaced the segment since its path was
+            // read.
             if !exists, areLogFilesSettled { try store.log.checkActiveSegmentFile() }
             scheduleLogFileCheck()
         } catch {

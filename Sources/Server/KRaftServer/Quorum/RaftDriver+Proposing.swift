@@ -12,7 +12,8 @@ extension RaftDriver {
     /// The backoff before the driver writes the queued batches again after the disk was full.
     private static let writeRetryBackoff = Duration.milliseconds(50)
 
-    /// Writes the queued batches, unless effects are pending. A suspended driver calls this again when it resumes.
+    /// Writes the controller's queued batches to the metadata log, unless the driver is busy with Raft effects. A
+    /// suspended driver calls this method again when it resumes.
     func writeQueuedBatches() {
         guard !isRunning, !isSuspended, !isStopped, writeRetryTimer == nil, !appendQueue.isEmpty
         else { return }

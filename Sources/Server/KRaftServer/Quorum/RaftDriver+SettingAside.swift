@@ -7,7 +7,8 @@ internal import Records
 internal import ServerCore
 internal import Telemetry
 
-/// Sets aside the metadata that this node removes from its log (docs/design/replication.md).
+/// Moves the records that this node truncates from its metadata log to the set-aside store, instead of deleting them
+/// (docs/design/replication.md).
 ///
 /// Raft never truncates below the high watermark, but a node does not know its high watermark after a restart. If the
 /// quorum has gone back to an earlier state, the truncated records may be the only copy of committed metadata.

@@ -3,14 +3,16 @@ internal import Model
 internal import Ports
 internal import Raft
 
-/// The measurement of the disk's latency while slow syncs extend the Raft timeouts (decision 0077). An idle quorum
-/// syncs only once a minute, so the timeouts would otherwise stay long after the disk has recovered.
+/// Measures the disk's sync latency while the Raft timeouts are extended because of slow syncs (decision 0077). An idle
+/// quorum syncs only once a minute, so the timeouts would otherwise stay extended long after the disk has recovered.
 ///
-/// A probe writes `quorum-state` again with unchanged contents. A node with a healthy disk runs no probes.
+/// Each measurement, called a probe, rewrites `quorum-state` with unchanged contents. A node with a healthy disk runs
+/// no probes.
 extension RaftDriver {
     private static let syncProbeInterval = Duration.milliseconds(500)
 
-    /// Schedules a probe if recent syncs were slow. Call this after each measured sync, which postpones the probe.
+    /// Schedules a test write that measures the disk's latency, if recent syncs were slow. Call this method after each
+    /// measured sync. Each call cancels the test write that was scheduled before.
     func scheduleSyncProbe() {
         if let timer = syncProbeTimer.take() { loop.cancelTimer(timer) }
         guard query({ $0.hasSlowSyncs }) else { return }
@@ -24,7 +26,7 @@ extension RaftDriver {
         guard !isStopped else { return }
         guard !isSuspended, raft.log.isDurable else { return scheduleSyncProbe() }
         storeElectionState(raft.electionState) { driver, failure, duration in
-            // The file and its directory are synced one after the other.
+            // Halve the duration, because it covers two consecutive syncs: the file and its directory.
             if failure == nil { driver.raft.logSyncTook(duration / 2) }
             // A full disk is not fatal, because the previous file has the same contents.
             if let failure, !failure.isNoSpace { return driver.fail("\(failure)") }

@@ -16,16 +16,17 @@ internal import Wire
 /// (decision 0510). The driver therefore handles only encoded batches, which `RaftClient` encodes and decodes.
 ///
 /// The state machine requires that its effects complete in order, and that it receives no event while an effect is
-/// pending. The driver therefore queues both. While `quorum-state` is being written, up to `eventsMax` events wait, and
-/// further requests are rejected.
+/// pending. The driver therefore queues both the effects and the events. While `quorum-state` is being written, up to
+/// `eventsMax` events wait, and further requests are rejected.
 ///
 /// Appends are written immediately and synced in groups. One sync runs at a time and starts at the end of a loop
-/// iteration. Everything written during a sync shares the next one.
+/// iteration. Everything written during a sync shares the next sync.
 package final class RaftDriver {
     /// The maximum number of events that can be queued. Further requests fail with BROKER_NOT_AVAILABLE.
     static let eventsMax = 10_000
 
-    /// The size of the delivered batches that the metadata loop has not replayed yet, at which the delivery pauses.
+    /// The maximum size of the committed batches that wait for the metadata loop to replay them. At this size, the
+    /// driver stops delivering batches.
     static let unreplayedBytesMax = 8 << 20
     /// How long a stopping leader waits for the other voters to learn of its resignation.
     static let resignationTimeout = Duration.milliseconds(500)
@@ -39,7 +40,7 @@ package final class RaftDriver {
     package var raft: Raft
     /// The thread that writes snapshots. A large snapshot on `flusher` would delay the syncs of the log.
     lazy var snapshotFlusher = node.world.fileSystem.makeFlusher(for: store.logDirectory)
-    /// The driver's counterpart on the metadata loop.
+    /// The `RaftClient` on the metadata loop, to which this driver delivers committed batches and leader changes.
     var client: WeakLoopBound<RaftClient>?
     /// Called on the quorum loop with the new leader and its address, before the metadata loop learns of the change.
     package var leaderChanged: ((BrokerID?, QuorumAddress?) -> Void)?
@@ -169,7 +170,7 @@ package final class RaftDriver {
     private func step(_ event: Event) {
         lastEventTime = loop.now
         event(&raft, lastEventTime, &effects)
-        // The other loops must see the end of a leadership before an effect announces it to another node.
+        // Publish the loss of the leadership to the other event loops before any effect announces it to another node.
         if let activeTerm, query({ !$0.isLeader || $0.term != activeTerm }) {
             self.activeTerm = nil
             appendQueue.reset(term: nil, nextOffset: .zero)
@@ -323,7 +324,8 @@ package final class RaftDriver {
         }
     }
 
-    /// Continues the delivery after the metadata loop has replayed batches of the size `bytes`.
+    /// Records that the metadata loop has replayed `bytes` bytes of committed batches. Resumes the delivery of batches
+    /// if the backlog had paused it.
     func batchesReplayed(bytes: Int) {
         let wasPaused = unreplayedBytes >= Self.unreplayedBytesMax
         unreplayedBytes -= bytes

@@ -1,14 +1,15 @@
 internal import Raft
 private import Synchronization
 
-/// The quorum loop's state as other loops see it. The quorum loop replaces the state after each event. Thread-safe.
+/// A copy of the Raft state that other event loops can read. The quorum loop updates the copy after each event.
+/// Thread-safe.
 final class SharedQuorumStatus: Sendable {
     private let stateMachine: Mutex<Raft>
     private let isOutageLasting = Atomic(false)
 
     init(_ raft: Raft) { stateMachine = Mutex(raft) }
 
-    /// A copy of the state machine.
+    /// A copy of the Raft state machine.
     var raft: Raft {
         get { stateMachine.withLock { $0 } }
         set { stateMachine.withLock { $0 = newValue } }

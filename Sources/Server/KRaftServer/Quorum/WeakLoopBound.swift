@@ -11,7 +11,7 @@ package struct WeakLoopBound<Value: AnyObject>: Sendable {
         reference = LoopBound(Reference(value: value), on: loop)
     }
 
-    /// Posts `body` to the owning loop. It does not run if the object no longer exists.
+    /// Runs `body` on the object's event loop, unless the object has been deallocated by then.
     package func post(_ body: @escaping @Sendable (Value) -> Void) {
         reference.post { $0.value.map(body) }
     }

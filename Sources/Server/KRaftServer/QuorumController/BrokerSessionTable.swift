@@ -2,17 +2,19 @@ package import Controller
 package import Model
 private import Synchronization
 
-/// The brokers whose heartbeats the quorum loop may answer while the controller is busy (decision 0510). Thread-safe.
+/// The table of broker sessions with which the quorum loop responds to heartbeats while the controller is busy
+/// (decision 0510). Thread-safe.
 ///
 /// The controller still handles every heartbeat, in the order of arrival. A broker's session is *open* from the
 /// controller's first response as an unfenced broker until the controller decides to fence or replace the broker. Two
 /// rules ensure that a lease from this table expires before the fencing:
 ///
-/// - The controller cannot close a session while a heartbeat of that broker is queued. Its deadlines therefore cover
-///   every heartbeat that was answered from the table.
+/// - The controller cannot close a session while a heartbeat of that broker is queued. The controller's session
+///   timeouts therefore take into account every heartbeat that was answered from the table.
 /// - The table answers no heartbeat while a queued heartbeat requests a change, because that change may be a fencing.
 package final class BrokerSessionTable: Sendable {
-    /// The controller's latest response to an unfenced broker, which the quorum loop may repeat.
+    /// The controller's latest heartbeat response to an unfenced broker. The quorum loop may send this response again
+    /// while the controller is busy.
     package struct Grant: Equatable, Sendable {
         package let term: Term
         package let reply: BrokerHeartbeatReply
@@ -22,14 +24,16 @@ package final class BrokerSessionTable: Sendable {
         let offlineDirectories: [DirectoryID]
     }
 
-    /// A heartbeat that has arrived at this node.
+    /// A broker heartbeat that has arrived at this node and waits for the controller to handle it.
     package struct QueuedHeartbeat: Sendable {
         package let request: BrokerHeartbeat
         package let arrival: Instant
-        /// True if only the controller can answer the heartbeat.
+        /// True if the heartbeat requests a state change, such as fencing or a shutdown, so that only the controller
+        /// can respond to it.
         fileprivate let requestsChange: Bool
 
-        /// The earliest confirmation of the leadership with which a response may grant a lease (decision 0010).
+        /// The earliest time at which the voters must have confirmed this controller's leadership for the response to
+        /// renew the broker's lease (decision 0010).
         package var confirmationMin: Instant { arrival - ControllerSettings.confirmationAgeMax }
     }
 
@@ -44,14 +48,15 @@ package final class BrokerSessionTable: Sendable {
         /// The heartbeat response that the quorum loop may repeat, or nil while the broker's session is closed.
         var grant: Grant?
         var queuedCount = 0
-        /// The number of queued heartbeats that request a change.
+        /// The number of this broker's queued heartbeats that request a state change, such as fencing or a shutdown.
         var changeCount = 0
     }
 
-    /// The sessions that are open or have queued heartbeats.
+    /// The session of each broker that has queued heartbeats, or whose last heartbeat response may be repeated.
     private let sessions = Mutex<[Key: Session]>([:])
 
-    /// Records a heartbeat. The caller must then pass the result to `ControllerDriver.heartbeat`.
+    /// Records that a heartbeat has arrived and waits for the controller. The caller must then pass the result to
+    /// `ControllerDriver.heartbeat`.
     package func enqueue(_ request: BrokerHeartbeat, at now: Instant) -> QueuedHeartbeat {
         update(Key(request)) { session in
             let requestsChange =
@@ -71,20 +76,22 @@ package final class BrokerSessionTable: Sendable {
         }
     }
 
-    /// Returns the response that `heartbeat` may receive without the controller, or nil if it must wait.
+    /// Returns the controller's previous response if the quorum loop may repeat it for `heartbeat`. Returns nil if the
+    /// heartbeat must wait for the controller.
     package func grant(for heartbeat: QueuedHeartbeat) -> Grant? {
         update(Key(heartbeat.request)) { session in
             heartbeat.requestsChange || session.changeCount > 0 ? nil : session.grant
         }
     }
 
-    /// Opens or renews the session of the sender of `request`. The record that unfenced the broker must be committed.
+    /// Stores the controller's response to the broker that sent `request`, so that the quorum loop may repeat the
+    /// response. The record that unfenced the broker must be committed.
     func open(_ request: BrokerHeartbeat, _ grant: Grant) {
         update(Key(request)) { $0.grant = grant }
     }
 
-    /// Closes the sessions that match `isEnding`. Returns false and closes no session if any of them has a queued
-    /// heartbeat.
+    /// Removes the sessions of the brokers that match `isEnding`, so that the quorum loop no longer responds to their
+    /// heartbeats. Returns false and removes no session if any of these brokers has a queued heartbeat.
     func close(where isEnding: (BrokerID, BrokerEpoch) -> Bool) -> Bool {
         sessions.withLock { sessions in
             let ending = sessions.filter { isEnding($0.key.broker, $0.key.epoch) }

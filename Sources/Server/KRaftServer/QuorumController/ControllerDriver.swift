@@ -110,7 +110,8 @@ extension ControllerDriver {
     package func leadershipActive(in term: Term, after predecessor: PreviousLeaderExit? = nil) {
         guard !controller.isActive else { return }
         self.term = term
-        // The brokers' deadlines use `loop.clock`, because a long replay may precede this call in the same iteration.
+        // Start the brokers' session timeouts from the actual time (`loop.clock`) and not from the cached `loop.now`,
+        // because a long replay may precede this call in the same event loop iteration.
         let first = controller.becomeActive(term: term, now: loop.clock, bootstrap: bootstrap)
         log.info("controllerActive", ["term": term.rawValue, "firstRecords": first.count])
         metrics.activityChanged(controller)
@@ -125,7 +126,9 @@ extension ControllerDriver {
         switch predecessor {
         case .steppedDown(let instant): controller.previousControllerResigned(at: instant)
         case .lost(let leader) where !leader.hasExited:
-            // A running predecessor grants leases until its last confirmation is too old (docs/design/replication.md).
+            // The previous controller may still be running. It can renew broker leases until the voters' last
+            // confirmation of its leadership is too old, so treat that time as its resignation
+            // (docs/design/replication.md).
             controller.previousControllerResigned(
                 at: loop.now + ControllerSettings.confirmationAgeMax)
         case .lost(let leader):
@@ -328,8 +331,8 @@ extension ControllerDriver {
 extension ControllerDriver {
     package typealias HeartbeatOutcome = Result<BrokerHeartbeatReply, ControllerError>
 
-    /// Handles a broker heartbeat from `sessions.enqueue`. The broker's session timeout is suspended while the response
-    /// waits for a commit or for the confirmation of the leadership.
+    /// Handles a broker heartbeat that was recorded with `BrokerSessionTable.enqueue`. The broker's session timeout is
+    /// suspended while the response waits for a commit, or for the voters to confirm this controller's leadership.
     package func heartbeat(
         _ heartbeat: BrokerSessionTable.QueuedHeartbeat,
         completion: @escaping (HeartbeatOutcome) -> Void
@@ -339,7 +342,8 @@ extension ControllerDriver {
         let (request, pendingBefore) = (heartbeat.request, controller.lastPendingOffset)
         let reply: BrokerHeartbeatReply
         do throws(ControllerError) {
-            // Even an overloaded controller records the heartbeat, because the quorum loop may have granted a lease.
+            // Record the heartbeat even if the controller is overloaded, because the quorum loop may already have
+            // responded to it and renewed the broker's lease.
             reply = try perform { controller, _ throws(ControllerError) in
                 try controller.heartbeat(request, now: loop.clock)
             }
@@ -375,8 +379,9 @@ extension ControllerDriver {
         controller.heartbeatResponseDelayed(to: request.broker)
     }
 
-    /// Opens the broker's session, and sends `reply` once the voters have confirmed the leadership. A response to an
-    /// unfenced broker grants a lease, which a deposed controller must not do (decision 0010).
+    /// Stores `reply` in the `BrokerSessionTable`, and sends it once the voters have confirmed that this controller is
+    /// still the leader. A response to an unfenced broker renews the broker's lease, which a deposed controller must
+    /// not do (decision 0010).
     private func confirm(
         _ reply: BrokerHeartbeatReply, to heartbeat: BrokerSessionTable.QueuedHeartbeat,
         _ respond: @escaping (HeartbeatOutcome) -> Void

@@ -10,7 +10,8 @@ internal import ServerCore
 internal import Wire
 internal import WireMessages
 
-/// The handlers for the messages about cluster mirrors, which travel in tagged fields (decision 0380).
+/// The handlers for the messages about cluster mirrors, which are sent in tagged fields of standard Kafka requests
+/// (decision 0380).
 ///
 /// | Message | Request | Required permission on the cluster |
 /// |---|---|---|
@@ -19,7 +20,8 @@ internal import WireMessages
 /// | A query of another broker | DescribeCluster | CLUSTER_ACTION |
 /// | A change | AssignReplicasToDirs | CLUSTER_ACTION |
 enum ClusterMirrorHandler {
-    /// Handles the command or the query in a DescribeCluster request. Returns false if the request has neither.
+    /// Handles the cluster mirror command or query in the tagged fields of a DescribeCluster request. Returns false if
+    /// the request contains neither.
     static func handle(_ request: DescribeClusterRequest, _ scope: RequestScope)
         throws(DecodeError) -> Bool
     {
@@ -53,7 +55,8 @@ enum ClusterMirrorHandler {
         return true
     }
 
-    /// Applies the change in an AssignReplicasToDirs request on the active controller.
+    /// Applies the `ClusterMirrorChange` in the tagged fields of an AssignReplicasToDirs request. Runs on the active
+    /// controller.
     static func handle(
         _ request: AssignReplicasToDirsRequest, _ driver: ControllerDriver,
         completion: @escaping (AssignReplicasToDirsResponse) -> Void

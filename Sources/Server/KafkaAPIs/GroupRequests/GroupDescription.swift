@@ -16,11 +16,13 @@ protocol GroupDescription: Sendable {
     var errorMessage: String? { get set }
     var authorizedOperations: Int32 { get set }
     var unknownTaggedFields: [RawTaggedField] { get set }
-    /// The topics in the assignments or in the topology. The client needs DESCRIBE on all of them.
+    /// The topics in the members' assignments, or in the topology of a streams group. The client needs the DESCRIBE
+    /// permission on all of these topics.
     var topicNames: [Identifier] { get }
     /// The topics to which the members subscribe by name.
     var subscribedTopics: Set<Identifier> { get }
-    /// Removes topics from the members' subscriptions. As in Kafka, a subscription alone does not fail the description.
+    /// Removes `topics` from the members' subscriptions in the description. As in Kafka, the request does not fail if
+    /// the client may not describe a topic that appears only in a subscription.
     mutating func removeSubscriptions(to topics: Set<Identifier>)
 }
 

@@ -89,7 +89,7 @@ private struct FlattenedProduceRequest {
     private(set) var parts: [PartitionProduceRequest] = []
     /// The positions and errors of the entries that are rejected before the append, such as those of unknown topics.
     private(set) var rejected: [(Int, ProducePartitionResult)] = []
-    /// The batches of idempotent producers among the entries of unknown topics.
+    /// The batches that idempotent producers have sent in this request to topics that this broker does not know.
     private(set) var unknownTopicBatches: [UnknownTopicBatch] = []
 
     init(

@@ -140,7 +140,8 @@ enum FetchHandler {
             } else if let id = topic?.id {
                 let key = PartitionKey(id, target.key.partition)
                 target.isFollowerDiskFull = isFollowerDiskFull
-                // A client must not be able to delay the removal of tombstones.
+                // Only a broker may mark a fetch as a copy of the log, because that mark delays the removal of
+                // tombstones.
                 if !isByNode { target.logCopy = nil }
                 found.append(ResolvedFetchPartition(index: index, key: key, target: target))
             } else {
@@ -192,8 +193,8 @@ enum FetchHandler {
         return throttleTime
     }
 
-    /// Reports a consumer's errors for the server log. If the response has no records, this method also reports the
-    /// partitions whose next records the consumer may not read yet.
+    /// Records the partition errors of a consumer's fetch for the server log. If the response has no records, this
+    /// method also records the partitions that are blocked by an open transaction or by uncommitted records.
     private static func recordFailures(
         _ results: [FetchPartitionResult], of use: FetchContext, in context: RequestContext,
         image: @autoclosure () -> MetadataImage

@@ -71,8 +71,8 @@ enum DescribeConfigsHandler {
         return response
     }
 
-    /// Returns the mirror state of a topic if the request names it. Another cluster's mirror uses that state to
-    /// recognize a failback or a cycle (decision 0380).
+    /// Returns the topic's cluster mirror state as a tagged field, if the request contains the tag for that state. A
+    /// mirror in another cluster uses the state to detect a failback or a mirroring cycle (decision 0380).
     private static func mirrorFields(
         of id: TopicID, _ request: DescribeConfigsRequest, _ image: MetadataImage
     ) -> [RawTaggedField] {

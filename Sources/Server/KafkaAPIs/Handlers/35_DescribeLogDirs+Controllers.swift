@@ -21,7 +21,7 @@ extension DescribeLogDirsHandler {
     /// tool still receives the responses of the other controllers.
     private static let controllerTimeout = Duration.milliseconds(1_500)
 
-    /// Requests the observations of the dedicated controllers, and relays them to the client (docs/design/health.md).
+    /// Requests the health data of the dedicated controllers, and relays it to the client (docs/design/health.md).
     /// Clients can rarely reach a controller listener themselves.
     ///
     /// - Parameter subjects: The node IDs of the controllers, separated by commas. If the list is empty, the broker
@@ -75,8 +75,8 @@ extension DescribeLogDirsHandler {
         return addresses
     }
 
-    /// Queries one controller on a new connection, so that an expired certificate also causes a failure. Call this
-    /// method on the metadata loop.
+    /// Requests the health data of one controller. The request uses a new connection, so that an expired certificate is
+    /// also detected. Call this method on the metadata loop.
     private static func observeController(
         _ id: BrokerID, at address: QuorumAddress, from node: Node,
         then completion: @escaping (NodeResponse) -> Void

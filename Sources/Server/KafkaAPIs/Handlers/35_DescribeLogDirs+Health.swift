@@ -16,7 +16,7 @@ internal import Wire
 internal import WireMessages
 
 extension DescribeLogDirsHandler {
-    /// Responds with this node's observations for the health model (docs/design/health.md).
+    /// Responds with this node's health data, which the tools and the console evaluate (docs/design/health.md).
     static func describeHealth(_ scope: RequestScope) {
         let (context, shard) = (scope.context, scope.shard)
         // Tools send this request only to the advertised address, so the request proves that the address is reachable.
@@ -39,17 +39,20 @@ extension DescribeLogDirsHandler {
 }
 
 extension Shard {
-    /// How long a request waits for a scan of the set-aside entries. The scans run once a second.
+    /// The maximum time for which a health request waits for a pending scan of the set-aside store. The scans run once
+    /// a second.
     private static let scanWaitMax = Duration.milliseconds(1_500)
 
-    /// Measures the disks, and calls `done` on this shard's loop with the node's observations as a tagged field.
+    /// Measures the disk usage, and calls `done` on this shard's loop with the node's health data, encoded as a tagged
+    /// field.
     func observeNode(
         with shards: [ShardObservations], then done: @escaping (RawTaggedField) -> Void
     ) {
         let (node, loop, storage) = (context.node, context.loop, replicaManager.storage)
         let deadline = loop.now + Self.scanWaitMax
         func respondAfterScans() {
-            // A serving broker may have lost records that only the pending scan will report.
+            // Wait for a pending scan of the set-aside store, because the scan may report records that this broker has
+            // lost.
             if node.configuration.isBroker, node.state == .running,
                 node.setAside.pendingScanCount > 0, loop.now < deadline
             {
@@ -63,7 +66,7 @@ extension Shard {
     }
 }
 
-/// The part of a node's observations that is computed from the partitions of one data loop.
+/// The part of a node's health data that one shard computes from its own partitions.
 package struct ShardObservations: Sendable {
     let logBytes: Int64
     let logGrowth: LogGrowth
@@ -102,7 +105,8 @@ package struct ShardObservations: Sendable {
 }
 
 extension NodeObservations {
-    /// Assembles the observations of a running node. Call this initializer on `loop`, which may be any loop.
+    /// Assembles the health data of a running node from its storage and its shards. Call this initializer on `loop`,
+    /// which may be any event loop.
     package init(
         of node: Node, _ storage: BrokerStorage, _ shards: [ShardObservations],
         on loop: any EventLoop

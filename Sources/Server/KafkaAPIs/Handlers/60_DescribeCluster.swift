@@ -13,7 +13,7 @@ internal import WireMessages
 /// - v1: adds the endpoint type, so that a controller listener can return the controllers (KIP-919).
 /// - v2: can include fenced brokers (KIP-1073).
 ///
-/// A request with a message about cluster mirrors in a tagged field goes to `ClusterMirrorHandler`.
+/// A request with a message about cluster mirrors in a tagged field is handled by `ClusterMirrorHandler`.
 enum DescribeClusterHandler {
     private static let brokersType: Int8 = 1
     private static let controllersType: Int8 = 2

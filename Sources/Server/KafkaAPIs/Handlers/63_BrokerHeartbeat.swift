@@ -21,10 +21,12 @@ internal import WireMessages
 /// The controller handles every heartbeat. If it is too busy to respond, the quorum loop responds from the
 /// `BrokerSessionTable` instead.
 enum BrokerHeartbeatHandler {
-    /// The time after which the quorum loop responds in the controller's place.
+    /// How long a heartbeat waits for the controller. After this time, the quorum loop responds from the
+    /// `BrokerSessionTable`.
     private static let controllerWaitMax = Duration.milliseconds(100)
 
-    /// A heartbeat that receives the first response that either loop produces.
+    /// The pending response to one heartbeat. Both the controller and the quorum loop can produce a response, and only
+    /// the first response is sent.
     private final class PendingResponse: Sendable {
         private let context: RequestContext
         private let hasResponded = Atomic(false)

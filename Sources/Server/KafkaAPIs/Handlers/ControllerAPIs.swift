@@ -166,8 +166,9 @@ extension RequestScope {
 }
 
 extension ResponseMessage {
-    /// True if the controller resigned, or could not write its log, before it had completed the request. Such a failure
-    /// applies to all valid resources of the request, so the first errors of the response are enough to detect it.
+    /// True if the response contains NOT_CONTROLLER, because the controller resigned or could not write its log before
+    /// it completed the request. Such a failure affects all valid resources of the request, so checking the first
+    /// errors of the response is enough.
     fileprivate var reportsNotController: Bool {
         var errors = ResponseErrors()
         collectErrors(into: &errors)

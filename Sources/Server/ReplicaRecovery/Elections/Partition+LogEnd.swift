@@ -6,13 +6,15 @@ package import Replicas
 internal import Replication
 internal import ServerCore
 
-/// The report of a replica's log end, which the controller compares with the other replicas' reports to elect a leader
-/// (decision 0138).
+/// Reports a replica's log end offset and leader epochs to the controller, which compares the reports of all replicas
+/// to elect a leader (decision 0138).
 extension Partition {
-    /// Returns the report for `request`, or nil if the replica cannot report yet. The controller then repeats its
-    /// request in the next heartbeat response.
+    /// Returns this replica's log end offset, high watermark and latest leader epochs for the controller's `request`,
+    /// or nil if the replica cannot report them yet. The controller then repeats its request in the next heartbeat
+    /// response.
     package func logEnd(for request: LogEndRequest) -> ReplicaLogEnd? {
-        // Wait for the requested leader epoch, which has no leader. Until then, the log can still change.
+        // Report only after this replica has applied the requested leader epoch, in which the partition has no leader.
+        // Until then, the log can still change.
         guard !isOffline, assigned.leaderEpoch == request.leaderEpoch else { return nil }
         // A replica outside the ELR may have committed records that it has never synced to disk. The controller can
         // elect that replica because of the reported log end offset, so the replica syncs its log before it reports.
@@ -31,8 +33,9 @@ extension Partition {
     ///
     /// No checksum covers the base offset and the leader epoch of a batch, so a damaged log can look longer than an
     /// intact log. The summary therefore ends before any epoch above the current leader epoch, and before unreliable
-    /// records at the end of the log. Once the replica has fetched later records, a leader has confirmed the log's end,
-    /// and a lower report would let a shorter log win the election.
+    /// records at the end of the log. Unreliable records no longer limit the summary once the replica has fetched later
+    /// records, because a leader has then confirmed the log's end. A lower report would let a shorter log win the
+    /// election.
     func logSummary(epochCount: Int) -> (endOffset: Offset, epochEnds: [OffsetAndEpoch]) {
         var epochEnds: [OffsetAndEpoch] = []
         let impossibleEpoch = log.epochEntries.first { $0.epoch > assigned.leaderEpoch }

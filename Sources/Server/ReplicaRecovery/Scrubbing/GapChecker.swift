@@ -8,22 +8,24 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The component that finds lost segments in a log that was recovered without a manifest (docs/design/storage.md). It
-/// compares the log's unconfirmed gaps with other replicas, one partition of its shard at a time. Confined to the
-/// shard's event loop.
+/// The component that detects lost segments in a log that was recovered without a manifest (docs/design/storage.md). An
+/// offset gap in such a log is *unconfirmed*: it can result from compaction or from a lost segment file. The checker
+/// compares these gaps with other replicas, for one partition at a time. Confined to the shard's event loop.
 ///
 /// A follower fetches from its leader. A leader fetches from all other replicas, and confirms the gaps only if none of
-/// these replicas has the records. A lost gap becomes a missing range, which the scrubber then repairs.
+/// these replicas has the records. If another replica has the records, the gap is recorded as a range of missing
+/// records, which the scrubber then repairs.
 final class GapChecker {
     private enum Outcome {
-        /// The other replica has no record in the gaps that the local log should also have.
+        /// The offset gaps are legitimate, because the other replica has no record in them that the local log should
+        /// have.
         case confirmed
         case lost(Range<Offset>)
         /// The other replica did not return the records that the comparison needs.
         case unknown
     }
 
-    /// The check of one log in one leader epoch.
+    /// One comparison of a log's offset gaps with other replicas. The comparison is valid for one leader epoch.
     private struct Check {
         let partition: Partition
         let log: PartitionLog
@@ -41,7 +43,8 @@ final class GapChecker {
     private unowned let replicaManager: ReplicaManager
     private var context: ShardContext { replicaManager.context }
     private let connections: ReplicaConnectionPool
-    /// The number of finished checks of each partition that is queued, is being checked or waits for a retry.
+    /// The number of completed attempts to check each partition's offset gaps. A partition has an entry while it is
+    /// queued, is being checked or waits for a retry.
     private var attemptCounts: [PartitionKey: Int] = [:]
     private var queue: [PartitionKey] = []
     private var isRunning = false
@@ -51,7 +54,8 @@ final class GapChecker {
         connections = ReplicaConnectionPool(replicaManager.context)
     }
 
-    /// Starts to check the partition's gaps. Does nothing if the log needs no check, or if a check has started already.
+    /// Starts to compare the offset gaps in the partition's log with other replicas. Does nothing if the log has no
+    /// gaps to check, or if a check has already started.
     func watch(_ key: PartitionKey) {
         guard let partition = replicaManager.partitions[key], partition.log.needsGapConfirmation
         else {
@@ -64,7 +68,7 @@ final class GapChecker {
     }
 
     private func enqueue(_ key: PartitionKey) {
-        // Check the topics without compaction first, because only their consumers are blocked by unconfirmed gaps.
+        // Check non-compacted topics first, because an unchecked offset gap blocks consumers only in these topics.
         let isUrgent = replicaManager.partitions[key]?.settings.cleaning == nil
         queue.insert(key, at: isUrgent ? 0 : queue.count)
         guard !isRunning else { return }
@@ -105,7 +109,8 @@ final class GapChecker {
         }
     }
 
-    /// Compares the gaps with each of `replicas`, until a replica shows a loss.
+    /// Compares the log's offset gaps with each of `replicas` in turn. Stops as soon as a replica has records that the
+    /// local log has lost.
     ///
     /// - Parameter outcome: The combined outcome of the replicas that were compared before.
     private func compare(
@@ -121,8 +126,8 @@ final class GapChecker {
         }
     }
 
-    /// Fetches the log start offset and the high watermark of `replica`, and then compares the gaps above that log
-    /// start offset.
+    /// Fetches the log start offset and the high watermark of `replica`, and then compares the local log's offset gaps
+    /// above that log start offset.
     private func compare(
         with replica: BrokerID, _ check: Check, _ completion: @escaping (Outcome) -> Void
     ) {
@@ -133,8 +138,8 @@ final class GapChecker {
             }
             let gaps = log.health.unconfirmedGaps.filter { $0.upperBound > other.logStartOffset }
                 .map { max($0.lowerBound, other.logStartOffset)..<$0.upperBound }
-            // If an ISR member starts before the local log, the first local segments were lost. A replica outside the
-            // ISR proves nothing, because it may start earlier only because it has missed a deletion.
+            // If the log of an ISR member starts before the local log, the first local segments were lost. The same
+            // result from a replica outside the ISR proves nothing, because that replica may have missed a deletion.
             if let first = gaps.first, first.upperBound <= log.logStartOffset,
                 partition.assigned.inSyncReplicas.contains(replica)
             {
@@ -191,8 +196,8 @@ final class GapChecker {
     }
 
     private func confirm(_ partition: Partition) {
-        // Leave the gaps unconfirmed while records are missing. The manifest may not list the missing range yet, and
-        // the check after a restart must then find that range again.
+        // Leave the offset gaps unconfirmed while records are known to be missing. The manifest may not list the
+        // missing range yet, so the gap check must run again after a restart to find that range.
         guard partition.log.health.missingRanges.isEmpty || partition.assigned.replicas.count == 1
         else {
             return

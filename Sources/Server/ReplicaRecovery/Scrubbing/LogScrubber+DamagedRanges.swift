@@ -7,10 +7,11 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Reports the ranges in `ReplicaHealth.damagedRanges`, and retries their repair until another replica supplies the
-/// records or the log start offset passes them (docs/design/storage.md).
+/// Reports the corrupt or missing offset ranges in `ReplicaHealth.damagedRanges`, and retries their repair until
+/// another replica supplies the records or the log start offset passes them (docs/design/storage.md).
 extension LogScrubber {
-    /// The state of the reports and repairs of one partition's damaged ranges.
+    /// Tracks which corrupt or missing offset ranges of one partition have been reported, and when to retry their
+    /// repair.
     struct DamageWatch {
         var reported: [DamagedRange] = []
         var retryCount = 0
@@ -20,7 +21,8 @@ extension LogScrubber {
     private static let damageCheckInterval = Duration.seconds(1)
     private static let repairBackoffMax = Duration.seconds(60)
 
-    /// Reports the partition's damaged ranges and starts their repair. Does nothing if the log has no such range.
+    /// Reports the partition's corrupt or missing offset ranges and starts their repair. Does nothing if the log has no
+    /// such range.
     func watchDamagedRanges(of key: PartitionKey) {
         if damageWatches[key] == nil {
             guard replicaManager.partitions[key]?.log.health.damagedRanges.isEmpty == false else {

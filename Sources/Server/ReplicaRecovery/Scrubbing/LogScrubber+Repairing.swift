@@ -45,8 +45,8 @@ extension LogScrubber {
         transfer.begin()
     }
 
-    /// Tries to restore a field of a batch header, because no other replica supplies the batch. Calls `otherwise`
-    /// if the header cannot be corrected.
+    /// Tries to correct a corrupt field of a batch header locally, after no other replica could supply the batch. Calls
+    /// `otherwise` if the header cannot be corrected.
     private func repairHeader(
         _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption, isFirstReport: Bool,
         otherwise: @escaping (LogScrubber) -> Void
@@ -93,8 +93,8 @@ extension LogScrubber {
         run.leaderEpoch = partition.assigned.leaderEpoch
         do throws(LogError) {
             let now = context.loop.wallTime
-            // No repair starts while a compaction is running. The compaction hits the corruption too, and the next
-            // round retries.
+            // `beginRepair` returns nil while a compaction is running. That compaction will fail on the same
+            // corruption, and the scrubber's next round retries the repair.
             let job = try partition.log.beginRepair(
                 run.scan, isCompacted: isCompacted(run), now: now)
             guard let job else {
@@ -114,8 +114,8 @@ extension LogScrubber {
         }
     }
 
-    /// Ends a repair from other replicas. If no replica could supply a batch that recovery has found corrupt, this
-    /// method tries to correct the header of that batch.
+    /// Handles the outcome of a repair that fetches batches from other replicas. If no replica could supply a batch
+    /// that log recovery has found corrupt, this method tries to correct the header of that batch locally.
     private func repairEnded(
         _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
         _ outcome: SegmentRepair.Outcome,
@@ -167,8 +167,8 @@ extension LogScrubber {
         scrubNext(in: partition.directory)
     }
 
-    /// Ends the findings of a partition whose log was replaced with an intact copy, and reports its corrupt segments as
-    /// repaired.
+    /// Clears the recorded faults of a partition whose log was replaced with an intact copy, and reports its corrupt
+    /// segments as repaired.
     func logReplaced(_ key: PartitionKey) {
         let repaired = findings.removeAll(of: key)
         guard let partition = replicaManager.partitions[key] else { return }
@@ -183,8 +183,9 @@ extension LogScrubber {
         context.node.log.info("segmentRepaired", ["partition": partition.name, "file": path])
     }
 
-    /// Starts to rebuild the log from the leader after an in-place repair has rejected the other replicas' batches. A
-    /// rebuild helps if the log has lost a leader epoch, or if the corrupt range is missing or in a compacted segment.
+    /// Starts to rebuild the whole log from the leader, after the repair of one segment has rejected the other
+    /// replicas' batches. Returns false if no rebuild starts. A rebuild helps only if the log has lost a leader epoch,
+    /// if the segment is missing, or if the segment is compacted.
     private func beginRebuild(
         _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
         after mismatch: SegmentRepair.Mismatch

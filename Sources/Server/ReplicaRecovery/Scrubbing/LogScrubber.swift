@@ -59,9 +59,10 @@ final class LogScrubber {
     private static let urgentMax = 64
     private static let recheckDelay = Duration.seconds(1)
     private var isRecheckScheduled = false
-    /// The partitions whose logs are being synced so that an urgent check can start.
+    /// The partitions whose logs are being synced, so that the scrubber can check a segment in which a read has found
+    /// corruption.
     private var checkpointing: Set<PartitionKey> = []
-    /// The findings that have been logged and are not resolved yet.
+    /// The segment faults that the scrubber has logged and that are not resolved yet.
     let findings: ScrubFindings
     /// The leadership transfers of the leaders that have a corrupt range and are looking for a successor.
     var leadershipTransfers: [PartitionKey: LeadershipTransfer] = [:]
@@ -110,8 +111,9 @@ final class LogScrubber {
         if runs[partition.directory.id] == nil { scrubNext(in: partition.directory) }
     }
 
-    /// Returns the next urgent check in `directory`. Data above the checkpointed recovery point cannot be checked, so
-    /// this method requests a checkpoint for such data.
+    /// Returns the next segment in `directory` in which a read has found corruption, and which is therefore checked
+    /// before the regular scrub continues. Data above the checkpointed recovery point cannot be checked, so this method
+    /// requests a checkpoint for such data.
     private func nextUrgent(in directory: LogDirectoryHandle) -> SegmentScrub? {
         for segment in urgent where replicaManager.partitions[segment.key]?.directory === directory
         {

@@ -4,8 +4,9 @@ internal import Ports
 internal import Replicas
 internal import ServerCore
 
-/// The segments of one event loop in which the scrubber has found a fault, and the gauges that count these segments.
-/// A finding ends when a check finds the segment intact, or when the segment is no longer part of a log on this broker.
+/// The faults that the scrubber has found in the segments of one event loop, and the gauges that count the faulty
+/// segments. A fault is removed when a check finds the segment intact, or when the segment is no longer part of a log
+/// on this broker.
 final class ScrubFindings {
     enum Kind: Hashable {
         case corrupt
@@ -23,7 +24,7 @@ final class ScrubFindings {
     private unowned let replicaManager: ReplicaManager
     private let context: ShardContext
     private let metrics: ScrubMetrics
-    /// For each finding, the end offset (exclusive) of its segment.
+    /// The end offset (exclusive) of each segment in which the scrubber has found a fault.
     private var segmentEnds: [Finding: Offset] = [:]
     private var isExpiryCheckScheduled = false
 
@@ -33,7 +34,7 @@ final class ScrubFindings {
         context = replicaManager.context
     }
 
-    /// Adds a finding. Returns true if the finding is new, in which case the caller must log it.
+    /// Records a fault in a segment. Returns true if the fault is new, in which case the caller must log it.
     func add(_ kind: Kind, to segment: LogScrubber.SegmentKey, endingAt end: Offset) -> Bool {
         defer { findingsChanged() }
         return segmentEnds.updateValue(end, forKey: Finding(kind: kind, segment: segment)) == nil
@@ -46,8 +47,8 @@ final class ScrubFindings {
         findingsChanged()
     }
 
-    /// Removes all findings of a partition, because its log was replaced. Returns the base offsets of the partition's
-    /// corrupt segments in ascending order.
+    /// Removes all recorded faults of a partition, because its log was replaced. Returns the base offsets of the
+    /// partition's corrupt segments in ascending order.
     func removeAll(of key: PartitionKey) -> [Offset] {
         let corrupt = segmentEnds.keys.filter { $0.segment.key == key && $0.kind == .corrupt }
         segmentEnds = segmentEnds.filter { $0.key.segment.key != key }
@@ -55,8 +56,8 @@ final class ScrubFindings {
         return corrupt.map(\.segment.baseOffset).sorted()
     }
 
-    /// Updates the gauges, and checks periodically whether the segments still exist. The periodic check finds the
-    /// segments that retention, tiering, a truncation or the removal of the replica has deleted.
+    /// Updates the gauges, and checks periodically whether the faulty segments still exist. The periodic check finds
+    /// the segments that retention, tiering, a truncation or the removal of the replica has deleted.
     private func findingsChanged() {
         metrics.setCorruptSegments(segmentEnds.keys.count { $0.kind == .corrupt })
         metrics.setDifferingSegments(segmentEnds.keys.count { $0.kind == .differing })

@@ -14,8 +14,8 @@ internal import Telemetry
 final class SegmentRepair {
     enum Outcome {
         case repaired
-        /// - Parameter mismatch: The reason why the repair has rejected the last replica's batches, or nil if the
-        ///   repair has failed for another reason.
+        /// The repair has failed. `mismatch` is the reason why the repair rejected the batches of the last replica that
+        /// it tried, or nil if the repair failed for another reason.
         case failed(String, mismatch: Mismatch?)
         /// The log was closed or truncated.
         case closed
@@ -25,7 +25,8 @@ final class SegmentRepair {
     enum Mismatch {
         /// The other replica does not have the original batches.
         case batches
-        /// The batches have a leader epoch that the local log may have lost together with its damaged batches.
+        /// The other replica's batches have a leader epoch that the local leader epoch cache does not expect. The local
+        /// log may have lost that epoch together with its corrupt batches.
         case lostEpoch
     }
 
@@ -178,8 +179,8 @@ final class SegmentRepair {
                     cause =
                         "the replica may not have the original batches, for example because of compaction"
                 }
-                // The leader epoch cache may be the cause, because its file has no checksum and because recovery cannot
-                // see an epoch that begins among damaged batches.
+                // The local leader epoch cache may be wrong. Its file has no checksum, and log recovery cannot detect
+                // an epoch that begins within corrupt batches.
                 if case .unexpectedEpoch = error { repair.mismatch = .lostEpoch }
                 repair.dropSource(by: replica, cause, from: offset)
             }

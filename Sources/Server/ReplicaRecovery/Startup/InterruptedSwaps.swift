@@ -5,7 +5,8 @@ internal import Ports
 internal import ServerCore
 internal import Telemetry
 
-/// The startup step for the future logs that have no current log (docs/design/storage.md).
+/// The startup step that handles a future log whose current log is missing, for example after a crash during the swap
+/// of the two logs (docs/design/storage.md).
 struct InterruptedSwaps {
     typealias Contents = [DirectoryID: LogDirectory.Contents]
 
@@ -14,8 +15,8 @@ struct InterruptedSwaps {
     let areAllDirectoriesOnline: Bool
     let now: Timestamp
 
-    /// Makes each future log that has no current log the partition's current log. A future log that is not known to be
-    /// complete is not promoted while a log directory is offline, because the current log may be in that directory.
+    /// Promotes each future log whose partition has no current log. While a log directory is offline, only a future log
+    /// that is known to be complete is promoted, because the current log may be in the offline directory.
     func promoteFutureLogs(_ contents: inout Contents) throws(FileError) {
         let evidence = SwapEvidence(in: contents.values)
         var futures = directories.flatMap { directory in
@@ -28,7 +29,7 @@ struct InterruptedSwaps {
             + futures.filter { areAllDirectoriesOnline && !isComplete($0.path) }
         var present = Set(contents.values.flatMap { $0.logs.map(\.partition) })
         for (directory, name, path) in futures where present.insert(name).inserted {
-            // The current log counts as lost only if the broker itself has not deleted that log.
+            // Mark the future log as incomplete, unless the broker itself has deleted the current log in the swap.
             if !evidence.hasDeletedLog(forLogAt: path) {
                 try markAsIncomplete(name, at: path)
             }
@@ -36,14 +37,15 @@ struct InterruptedSwaps {
         }
     }
 
-    /// Returns the paths in `deleted` whose files can be removed.
+    /// Returns the deleted logs in `deleted` whose files can be removed now. While a log directory is offline, a
+    /// deleted log is kept unless its partition has a current log, because its replacement may be on the failed disk.
     func removable(_ deleted: [String], _ contents: Contents) -> [String] {
         SwapEvidence(in: contents.values)
             .removable(deleted, areAllDirectoriesReadable: areAllDirectoriesOnline)
     }
 
-    /// Durably records that a future log may lack acknowledged records, because its source log has disappeared before
-    /// the swap. The controller then prefers the other replicas.
+    /// Durably records that a future log may lack acknowledged records, because the log from which it was copied
+    /// disappeared before the swap. The controller then prefers the other replicas.
     private func markAsIncomplete(_ name: TopicPartition, at path: String) throws(FileError) {
         do throws(LogError) {
             let future = try PartitionLog.open(
@@ -57,7 +59,7 @@ struct InterruptedSwaps {
         } catch .file(let error) {
             throw error
         } catch {
-            // The log is damaged. Its recovery as the current log finds and reports that damage.
+            // The future log is corrupt. Log recovery reports the corruption when it opens the promoted log.
             node.logging.log("storage").warn("futureLogOpenFailed", ["path": path, "cause": error])
         }
     }

@@ -152,8 +152,9 @@ final class LogDirectoryLoader: Sendable {
         return opened
     }
 
-    /// Sets aside the old log of a rebuild, if the previous process has stopped between the swap and that step. The
-    /// name of such a log has the ID of its replacement, and only a rebuild leaves both logs in one log directory.
+    /// Moves the log that a rebuild has replaced into the set-aside store, if the previous process stopped after the
+    /// swap but before that move. The directory name of the replaced log contains the ID of the new log `opened`. Only
+    /// a rebuild leaves both logs in the same log directory.
     private func setAsideLog(replacedBy opened: PartitionLog) {
         let (name, fileSystem) = (opened.partition, node.world.fileSystem)
         let path = PathName.join(
@@ -167,7 +168,8 @@ final class LogDirectoryLoader: Sendable {
             try SetAsideStore(in: open.handle.path, on: fileSystem).moveIn(logAt: path, as: entry)
             log.recordsSetAside(entry)
         } catch {
-            // Startup removes the old log, because a full disk must not prevent the broker from starting.
+            // Continue, because a full disk must not prevent the broker from starting. The startup then deletes the old
+            // log.
             log.warn("setAsideFailed", ["partition": name, "cause": error])
         }
     }

@@ -140,8 +140,8 @@ package final class StartupLogLoader: Sendable {
             return
         }
         let file = RegistrationFile(in: open.handle.path, on: node.world.fileSystem)
-        // A controlled shutdown withdraws the stored registration. If it still exists, a copy of a running broker's
-        // directory may have been restored over this directory.
+        // The shutdown was clean only if the registration file is absent, because a controlled shutdown removes that
+        // file. If the file exists, a copy of a running broker's directory may have been restored over this directory.
         if file.read() == nil { state.withLock { _ = $0.cleanDirectories.insert(open.handle.id) } }
         do throws(FileError) {
             try file.replace(
@@ -184,8 +184,9 @@ package final class StartupLogLoader: Sendable {
         }
     }
 
-    /// Records the checkpointed or `synced` offsets from `start` on as missing. They are reported as lost if the
-    /// replica becomes the leader (docs/design/storage.md).
+    /// Records that the log lacks the offsets from `start` up to the highest of its checkpointed recovery point, its
+    /// checkpointed high watermark and `synced`. These offsets are reported as lost if the replica becomes the leader
+    /// (docs/design/storage.md).
     private func recordMissingOffsets(
         of name: TopicPartition, from start: Offset, upTo synced: Offset? = nil,
         _ contents: LogDirectory.Contents
@@ -243,8 +244,8 @@ package final class StartupLogLoader: Sendable {
             ])
     }
 
-    /// Records duplicate logs for the `LoadedLogListener`, which resolves them from the metadata. Startup fails if a
-    /// duplicate log has no topic ID.
+    /// Finds the partitions that have a log in more than one log directory. The `LoadedLogListener` later resolves
+    /// these duplicates from the metadata. Startup fails if a duplicate log has no topic ID.
     private func detectDuplicateLogs(_ contents: [DirectoryID: LogDirectory.Contents]) {
         var places: [TopicPartition: [String]] = [:]
         for open in directories {
@@ -319,7 +320,8 @@ package final class StartupLogLoader: Sendable {
     ) {
         let handle = open.handle
         let (report, loss) = (opened.recoveryReport, opened.health.loss)
-        // Records that recovery has set aside as committed are already reported.
+        // Do not record the offsets as missing if log recovery has set committed records aside, because that loss has
+        // already been reported.
         if report.setAside.allSatisfy({ $0.impact != .committed }),
             loss != nil || opened.logEndOffset < contents.highWatermarks[name] ?? .zero
         {
@@ -370,7 +372,8 @@ package final class StartupLogLoader: Sendable {
             return state.pendingDirectoryCount == 0 ? state : nil
         }
         guard let done else { return }
-        // The manifests now store every loss that the journals have shown, so the journals can be emptied.
+        // The journals can now be emptied, because the logs' manifests have recorded every data loss that the replay of
+        // the journals detected.
         for open in directories where done.errorMessage == nil {
             do throws(LogError) { try open.handle.openJournal(node) } catch {
                 handleDirectoryFailure(open, error)
@@ -407,7 +410,8 @@ package final class StartupLogLoader: Sendable {
         for (name, path) in contents?.futures ?? [] {
             handle.background.perform { [self] in
                 do throws(LogError) {
-                    // A future log needs no salvage policy, because the move starts again if the copy is damaged.
+                    // A future log is opened without a policy for salvaging corrupt records, because the move simply
+                    // starts again if the future log is corrupt.
                     let opened = try PartitionLog.open(
                         name, topicID: nil, in: path,
                         newID: LogIdentity(UUID.random { node.world.entropy.next() }),

@@ -6,9 +6,9 @@ package import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// The transactions that were open when a topic was deleted (docs/design/replication.md). Their coordinators write no
-/// markers to a deleted topic, so these transactions would block `read_committed` consumers of the restored topic
-/// forever.
+/// Ends the transactions that were open when a topic was deleted (docs/design/replication.md). Transaction coordinators
+/// write no markers to a deleted topic, so these transactions would otherwise block `read_committed` consumers of the
+/// restored topic forever.
 extension DeletedLogRestorer {
     /// Appends a marker for each such transaction if this replica is the leader. The marker commits the transaction if
     /// its coordinator has reported the commit, and aborts the transaction otherwise.

@@ -9,9 +9,10 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The driver that writes the replacement of a replica's log, for a move to another log directory (KIP-113) or for a
-/// rebuild. The future log follows the current log and replaces it once it has caught up, as with Kafka's
-/// `ReplicaAlterLogDirsThread`. The partition's `ReplicaLifecycle` has the state. Confined to the partition's loop.
+/// The driver that writes a replica's future log, for a move to another log directory (KIP-113) or for a rebuild. The
+/// future log copies the current log and replaces it once it has caught up, as with Kafka's
+/// `ReplicaAlterLogDirsThread`. The partition's `ReplicaLifecycle` holds the state of the operation. Confined to the
+/// partition's loop.
 ///
 /// The source directory's background thread reads one chunk at a time, and the event loop appends it to the future log.
 /// The partition blocks appends between the last chunk and the swap. Producers wait, and fetchers retry. If the target
@@ -27,7 +28,8 @@ package final class FutureReplica {
     package let log: PartitionLog
     private unowned let partition: Partition
     private let loop: any EventLoop
-    /// The rebuild that supplies the first section of the future log, or nil if only the local log is copied.
+    /// The rebuilder that fills the first part of the future log with the leader's batches, or nil if the future log
+    /// copies only the local log.
     let rebuilder: ReplicaRebuilder?
     private var isStopped = false
     /// True while the future log waits for corrupt source data to be repaired.
@@ -51,7 +53,7 @@ package final class FutureReplica {
 
     package var isMove: Bool { directory !== partition.directory }
 
-    /// True until the swap begins or the future replica stops.
+    /// True until the future log begins to replace the current log, or until this future replica is stopped.
     private var isCopying: Bool { !isStopped && !partition.lifecycle.isSwapping }
 
     func start() { step() }
@@ -164,8 +166,9 @@ package final class FutureReplica {
 
     // MARK: Fetching from the leader
 
-    /// Appends the leader's batches that begin below `end`, and schedules the next step. Returns the offset, at most
-    /// `end`, below which the future log now has all of the leader's batches. Returns nil if it has made no progress.
+    /// Appends the leader's batches that begin below `end` to the future log, and schedules the next step of the copy.
+    /// Returns the offset, at most `end`, up to which the future log now has the leader's batches. Returns nil if that
+    /// offset has not advanced.
     func appendFromLeader(_ bytes: SharedBytes, below end: Offset) -> Offset? {
         var copiedEnd: Offset?
         withTargetLog { () throws(LogError) in
@@ -222,7 +225,8 @@ package final class FutureReplica {
     private func catchUpAndSwap() throws(LogError) {
         let source = partition.log
         guard isCopying else {
-            // Records can be deleted until the moment of the swap, and they must stay deleted after a power loss.
+            // DeleteRecords can advance the log start offset until the swap. If it has, sync the future log again, so
+            // that the records stay deleted after a power loss.
             guard try !log.inheritStartOffset(of: source) else { return try syncBeforeSwap() }
             let left = withSourceLog { () throws(LogError) in
                 try partition.renameForSwap(with: self)
@@ -230,7 +234,8 @@ package final class FutureReplica {
             guard let left else { return }
             return try partition.swapLog(for: self, leaving: left)
         }
-        // If the source's log start offset has passed the future log during the sync, the next step restarts the copy.
+        // If the current log's start offset has passed the end of the future log during the sync, the next step
+        // restarts the copy.
         guard log.logEndOffset >= source.logStartOffset else { return step() }
         let missing = try source.bytes(from: next, upTo: source.logEndOffset)
         guard missing <= Int64(Self.chunkBytesMax) else { return step() }
@@ -273,7 +278,8 @@ package final class FutureReplica {
     private func sourceFailed(_ error: LogError) {
         if error.isCorruption { return waitForRepair(error) }
         partition.storageFailed(error)
-        // The directory stays online if it is too full even for a rename, or if a segment was lost. Retry later.
+        // Retry later if the directory is still online. A directory stays online if the error was a full disk or a lost
+        // segment.
         guard !partition.directory.isOffline else { return }
         scheduleStep(after: Self.retryBackoff)
     }
@@ -281,7 +287,8 @@ package final class FutureReplica {
     /// Retries the copy later, after corrupt data was read from the source log. Corruption does not take a directory
     /// offline. The scrubber repairs the data from another replica.
     private func waitForRepair(_ error: LogError) {
-        // The next attempt of a rebuild takes the corrupt records from the leader.
+        // A rebuild does not wait for a repair. It fails now, and its next attempt fetches the corrupt records from the
+        // leader.
         guard rebuilder == nil else {
             return partition.reportFailure(of: rebuilder, in: directory, error)
         }
@@ -312,7 +319,8 @@ package final class FutureReplica {
                 directory.markFull()
                 return handleTargetFull()
             }
-            // The future log of a rebuild shares its directory with the current log, which must stay online.
+            // A resource shortage during a rebuild does not take the directory offline, because the current log is in
+            // the same directory as the future log.
             if rebuilder == nil || !error.isResourceShortage {
                 // Fail the directory first, so that the future log is kept. After a failed swap, the future log may be
                 // the only log that the next startup finds.

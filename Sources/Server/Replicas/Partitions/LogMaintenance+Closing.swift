@@ -41,7 +41,8 @@ extension LogMaintenance {
             for kind in [OffsetCheckpoint.Kind.recoveryPoint, .logStart, .cleaner] {
                 offsets[kind] = self.offsets(kind)
             }
-            // The hand-over keeps only the future logs that have a recovery point. The value zero claims no record.
+            // Give each future log a recovery point, because the clean shutdown keeps only the future logs that have an
+            // entry. The offset zero does not declare any record durable.
             for (directory, name) in moves {
                 offsets[.recoveryPoint, default: [:]][directory, default: [:]][name] = .zero
             }
@@ -87,7 +88,8 @@ extension LogMaintenance {
             let bound = LoopBound((group, ended), on: loop)
             directory.flusher.sync(group.map(\.ticket), on: loop) { failure in
                 var manifests: [SyncPath] = []
-                // In an offline directory, an earlier sync may have failed. This sync then proves nothing.
+                // A successful sync in an offline directory does not prove durability, because an earlier sync may have
+                // failed.
                 let isDurable = failure == nil && !directory.isOffline
                 for (partition, ticket) in bound.take().0 where isDurable {
                     let (log, claimed) = (partition.log, partition.log.manifestHead)
@@ -101,7 +103,8 @@ extension LogMaintenance {
                     ended()
                 }
                 guard !manifests.isEmpty else { return finish(failure) }
-                // A manifest can claim the last batches only after their sync. A full disk may have left no manifest.
+                // Sync the manifests in a second step, because a manifest may list batches only after they are synced.
+                // A missing manifest is not an error, because a full disk may have prevented its creation.
                 directory.flusher.sync([], paths: manifests, on: loop) {
                     finish($0?.kind == .notFound ? nil : $0)
                 }

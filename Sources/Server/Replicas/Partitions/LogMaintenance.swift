@@ -13,11 +13,11 @@ package final class LogMaintenance: LogMaintainer {
     /// The number of the last checkpoint round that collected the logs' recovery points.
     package var recoveryRound = 0
     private var isApplyingRetention = false
-    /// The directories whose checkpoint pass is in progress.
+    /// The log directories whose logs are currently being checkpointed.
     private var checkpointing: Set<DirectoryID> = []
-    /// The directories whose active segments are being checked.
+    /// The log directories in which a background check for deleted active segment files is running.
     private var checkingSegments: Set<DirectoryID> = []
-    /// The removals of deleted files that wait for `file.delete.delay.ms`, by a number that reflects their order.
+    /// The file removals that wait for `file.delete.delay.ms`, keyed by an ascending sequence number.
     private var delayedRemovals: [Int: (directory: LogDirectoryHandle, remove: () -> Void)] = [:]
     private var delayedRemovalCount = 0
 
@@ -123,7 +123,8 @@ package final class LogMaintenance: LogMaintainer {
         }
     }
 
-    /// Checks the logs again on their own loop, because a log may have been truncated, moved or deleted meanwhile.
+    /// Checks again, on the event loop, the logs whose active segment file the background check did not find. A log may
+    /// have been truncated, moved or deleted in the meantime.
     private func confirmDeletedSegments(of keys: Set<PartitionKey>, in directory: DirectoryID) {
         checkingSegments.remove(directory)
         guard !keys.isEmpty, !context.isClosed else { return }
@@ -138,7 +139,8 @@ package final class LogMaintenance: LogMaintainer {
         replicaManager.groupCommit.pacedFlusher(of: directory).flushJournaledLogs(done)
     }
 
-    /// Checkpoints the logs of one directory. If its disk hangs, the passes of the other directories continue.
+    /// Checkpoints the logs of one directory. Each directory is checkpointed separately, so a hung disk does not delay
+    /// the other directories.
     private func checkpoint(_ partitions: [Partition], in directory: LogDirectoryHandle) {
         let began = context.loop.now
         let flusher = replicaManager.groupCommit.pacedFlusher(of: directory)
@@ -186,7 +188,7 @@ package final class LogMaintenance: LogMaintainer {
             removeSegmentsBelowStart(of: partition)
             guard !context.isDeletionHeld else { return }
             partition.forgetRemoteSegmentsIfDisabled()
-            // The log start offset of a mirrored topic follows the source.
+            // Retention skips a mirrored topic, because its log start offset follows the source cluster.
             if !partition.isMirrored,
                 let removal = try partition.log.deleteOldSegments(
                     highWatermark: partition.highWatermark, now: context.loop.wallTime,

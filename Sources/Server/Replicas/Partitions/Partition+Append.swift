@@ -42,7 +42,8 @@ extension Partition {
         guard part.isFromCoordinator || replicaManager.descriptors.mayOpenFiles() else {
             return .rejected(.failure(.kafkaStorageError, "The broker has too many open files."))
         }
-        // A producer's batch reaches a blocked log only after its request has timed out. The error is retriable.
+        // While appends are blocked, a producer's batch gets here only after its request has timed out. Return a
+        // retriable error.
         guard !areAppendsBlocked else { return .rejected(.failure(.notLeaderOrFollower)) }
         if acknowledgement == .all, leader?.hasEnoughInSync == false, let leader {
             return .rejected(
@@ -149,10 +150,10 @@ extension Partition {
 
     /// Appends a validated batch.
     ///
-    /// The state of a new producer counts against a memory limit, but the batches of known producers must not need a
-    /// second lookup in the producer table. This method therefore checks for a new producer only if the sequence number
-    /// is 0. The log rejects a new producer with any other sequence number, and this method then retries the append
-    /// with `isProducerAdmitted`.
+    /// A new producer must pass a check of the memory limit for producer state. To spare known producers a second
+    /// lookup in the producer table, this method checks for a new producer only if the sequence number is 0. The log
+    /// rejects a new producer with any other sequence number, and this method then retries the append with
+    /// `isProducerAdmitted`.
     private func append(
         _ batch: RecordBatchView, of part: PartitionProduceRequest, epoch: LeaderEpoch,
         isProducerAdmitted: Bool = false
@@ -200,8 +201,8 @@ extension Partition {
         }
     }
 
-    /// Returns true if this broker has just rejected the producer's previous batch with a retriable error. The producer
-    /// could never retry that batch if the log accepted this batch (decision 0490).
+    /// Returns true if this broker has recently rejected the producer's previous batch with a retriable error. If the
+    /// log accepted the later batch in `header`, the retry of the previous batch would be out of order (decision 0490).
     private func followsMissingBatch(_ header: RecordBatchHeader) -> Bool {
         guard let epochStart = leader?.epochStart else { return false }
         let rejectionKey = replicaManager.rejectionKey(key, header)
@@ -222,8 +223,8 @@ extension Partition {
         )
     }
 
-    /// Returns true if a broker with less memory than this node can store another producer ID
-    /// (docs/design/requests.md).
+    /// Returns true if the brokers that have less memory than this broker can store the state of another producer ID.
+    /// These brokers must hold that state as followers (docs/design/requests.md).
     private func followersAdmitNewProducer() -> Bool {
         let partitions = replicaManager.partitions
         return replicaManager.followerMemory.admitProducer(at: context.loop.now) {

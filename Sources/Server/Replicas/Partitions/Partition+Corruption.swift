@@ -4,7 +4,7 @@ internal import Ports
 package import Replication
 internal import ServerCore
 
-/// The changes of the log's corrupt ranges, and the reactions to lost segment files.
+/// Maintains the corrupt offset ranges of the replica's log, and handles lost segment files.
 extension Partition {
     /// The ranges of this replica's log that the scrubber checks or repairs. These records are never served.
     package var corruptRanges: [CorruptRange] {
@@ -53,7 +53,8 @@ extension Partition {
         replicaManager.corruptionListener?.watchCorruptRanges(of: key)
     }
 
-    /// Marks all corrupt ranges as unrepaired after the rebuild that was to repair them has failed or ended.
+    /// Marks all corrupt ranges as unrepaired, if a rebuild from the leader was expected to repair them and that
+    /// rebuild has failed or was stopped.
     func markUnrepairedByRebuild() {
         guard log.isRepairedByRebuild else { return }
         for index in corruptRanges.indices { corruptRanges[index].isUnrepaired = true }
@@ -90,8 +91,8 @@ extension Partition {
         else {
             return nil
         }
-        // Consumers of a compacted topic read past unconfirmed gaps. Gaps are normal in such a topic, and the topic
-        // must stay readable while the replica that could confirm them is down.
+        // Consumers of a compacted topic may read past offset gaps that no other replica has confirmed yet. Gaps are
+        // normal in such a topic, and the topic must stay readable while the other replicas are down.
         return log.health.firstUnreadableRange(
             from: offset, isReadCommitted: isReadCommitted,
             stopsAtGaps: isConsumer && settings.cleaning == nil)
@@ -107,7 +108,7 @@ extension Partition {
         else { return false }
         replicaManager.maintenance.remove(removal, of: self)
         replicaManager.groupCommit.add(self)
-        // A repair may have reloaded the producer state, which then needs the high watermark again.
+        // Pass the high watermark to the log again, because a repair may have reloaded the producer state.
         log.highWatermarkAdvanced(to: highWatermark)
         return true
     }

@@ -79,7 +79,8 @@ extension Partition {
         guard try advanceLogStartDurably(to: offset, reason) else { return }
         context.node.log.info("recordsDeleted", ["partition": name, "logStart": offset.rawValue])
         replicaManager.maintenance.removeSegmentsBelowStart(of: self)
-        // Without another replica, only the checkpoint file preserves the offset if the manifest is lost.
+        // Checkpoint the new log start offset at once if there is no other replica. If the manifest is then lost, only
+        // the checkpoint file preserves the offset.
         if assigned.replicas.count == 1 { context.controlPlane?.run { $0.requestCheckpoints() } }
         fetchWatches.recordChange()
         // Wake parked follower fetches so that their responses carry the new log start offset.

@@ -6,29 +6,33 @@ internal import Records
 internal import Replication
 internal import ServerCore
 
-/// The appends that may use the `DiskReserve` while the log directory is full (docs/design/storage.md).
+/// Decides which appends may use the reserved disk space (`DiskReserve`) while the log directory is full
+/// (docs/design/storage.md).
 extension Partition {
-    /// The purpose for which this partition uses the reserve.
+    /// The purpose for which this partition may use the reserved disk space when its log directory is full.
     var reservePurpose: DiskReserve.Purpose {
         InternalTopics.contains(name.topic) ? .coordinatorState : .recovery
     }
 
-    /// True if all records of the partition may use the reserve. This includes the remote log metadata topic, because
-    /// tiered storage can free disk space only if it can write to that topic.
+    /// True if any record of this partition may use the reserved disk space when the disk is full. This applies to the
+    /// internal topics and to `__remote_log_metadata`, because tiered storage can free disk space only if it can write
+    /// to that topic.
     var isWritableOnFullDisk: Bool {
         InternalTopics.contains(name.topic) || name.topic == .remoteLogMetadataTopic
     }
 
-    /// Returns true if the leader has space for a batch. A transaction marker may use the reserve, because
-    /// `read_committed` consumers wait for it.
+    /// Returns true if the leader has disk space for a batch. On a full disk, a transaction marker may use the reserved
+    /// space, because `read_committed` consumers are blocked until the marker is written.
     func hasSpaceAsLeader(isTransactionMarker: Bool) -> Bool {
         guard directory.isFull else { return true }
         return (isTransactionMarker || isWritableOnFullDisk) && isReserveAvailable
     }
 
-    /// Returns true if the follower has space for fetched records. Records of earlier leader epochs may use the reserve
-    /// if the partition needs this replica, because a new leader serves all committed records only after
-    /// `min.insync.replicas` replicas have reached its epoch.
+    /// Returns true if the follower has disk space for fetched records.
+    ///
+    /// On a full disk, records of earlier leader epochs may use the reserved space if this replica is in the ISR or the
+    /// ISR is too small. A new leader serves all committed records only after `min.insync.replicas` replicas have
+    /// reached its epoch.
     func hasSpaceAsFollower(for records: SharedBytes) -> Bool {
         guard directory.isFull else { return true }
         guard isReserveAvailable else { return false }
@@ -38,8 +42,8 @@ extension Partition {
         var batches = RecordBatchSequence(records)
         do throws(RecordBatchError) {
             guard isNeeded, let header = try batches.next()?.header else { return false }
-            // The exception for earlier epochs does not apply to a mirrored log, because all its records have earlier
-            // epochs.
+            // In a mirrored log, only control batches may use the reserved space. All batches of such a log keep the
+            // source's leader epochs, so they would all count as records of an earlier epoch.
             return header.isControl
                 || !keepsSourceEpochs && header.partitionLeaderEpoch < assigned.leaderEpoch
         } catch {

@@ -13,7 +13,7 @@ extension Partition {
     /// - Parameters:
     ///   - divergence: The diverging epoch of the response, and the end offset of that epoch in the leader's log.
     ///   - leaderStart: The log start offset of the response.
-    ///   - sender: The leadership to which the request was sent.
+    ///   - sender: The leader and the leader epoch to which the request was sent.
     func truncate(
         after divergence: OffsetAndEpoch, leaderStart: Offset, from sender: PartitionLeadership
     )
@@ -31,9 +31,9 @@ extension Partition {
             replicaManager.followerListener?.followerOffsetsChanged(self)
             return
         }
-        // If a quorum recovery was confirmed without this broker, the leader's retention has resumed. A leader cannot
-        // compare the records below its log start offset, so this broker sets these records aside too
-        // (docs/design/quorum.md).
+        // If this broker was down when an operator confirmed a quorum recovery, the leader has already resumed
+        // retention. The leader can then no longer confirm that the records below its log start offset match, so this
+        // broker sets these records aside too (docs/design/quorum.md).
         let isUnexamined = context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
         let keepsPrefix = !isUnexamined || point > leaderStart
         let target = truncationTarget(removingFrom: keepsPrefix ? point : log.logStartOffset)
@@ -74,7 +74,7 @@ extension Partition {
         replicaManager.followerListener?.followerOffsetsChanged(self)
     }
 
-    /// Updates the replica after the end of its log was removed.
+    /// Updates the replica's state after its log was truncated.
     func logTruncated() throws(LogError) {
         truncationClassifier.truncated(to: log.logEndOffset)
         removeTruncatedCorruptRanges()
@@ -84,7 +84,8 @@ extension Partition {
         try forgetRemovedUnreliableRecords()
     }
 
-    /// Ends the need for a rebuild if the log no longer has any unreliable record.
+    /// Clears the log's record of unreliable offsets if the log no longer contains any of these offsets. The log then
+    /// needs no rebuild for them.
     private func forgetRemovedUnreliableRecords() throws(LogError) {
         guard let first = log.loss?.unreliableOffset,
             max(first, log.logStartOffset) >= log.logEndOffset
@@ -123,8 +124,8 @@ extension Partition {
         try log.clearUnreliableOffset()
     }
 
-    /// Updates the replica if its log was emptied and continues at `offset`. Call this method even if the restart has
-    /// failed, because the disk can fill up after the log's offsets have changed.
+    /// Updates the replica's state if its log was fully truncated and now starts at `offset`. Call this method even if
+    /// the truncation has thrown, because the disk can fill up after the log's offsets have changed.
     func updateIfLogRestarted(at offset: Offset) {
         guard log.logStartOffset == offset, log.logEndOffset == offset else { return }
         truncationClassifier.truncated(to: offset)

@@ -7,8 +7,8 @@ internal import Replication
 internal import ServerCore
 
 extension Partition {
-    /// Reports a failed write to the health model. An error that the producer may have caused counts only as long as no
-    /// other write to the partition succeeds.
+    /// Records a failed write for the health checks. An error that the producer may have caused is reported only as
+    /// long as no other write to the partition succeeds.
     func writeFailed(_ result: ProducePartitionResult) {
         let isBrokersFault = [.kafkaStorageError, .notEnoughReplicas, .notLeaderOrFollower]
             .contains(result.error)
@@ -21,7 +21,7 @@ extension Partition {
         context.node.health.withSustainedFailures { $0.record(failure, at: context.loop.now) }
     }
 
-    /// Reports a consumer's failed read to the health model, unless the consumer has caused the error.
+    /// Records a consumer's failed read for the health checks, unless the consumer has caused the error.
     func readFailed(_ error: ErrorCode, at offset: Offset) {
         let isBrokersFault = [.kafkaStorageError, .corruptMessage, .notLeaderOrFollower]
             .contains(error)

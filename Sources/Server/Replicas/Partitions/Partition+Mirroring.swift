@@ -14,7 +14,8 @@ package final class PartitionMirrorState {
     package let topic: MirroredTopicState
     package let cut: MirroredTopicState.PartitionCut
 
-    /// Returns nil for a partition that was added after the topic's failover.
+    /// Extracts one partition's state from the topic's mirror state. Returns nil if the topic has no mirror state, or
+    /// if the partition was added after the topic's failover.
     package init?(_ topic: MirroredTopicState?, partition: Int32) {
         guard let topic, partition < topic.partitions.count else { return nil }
         (self.topic, cut) = (topic, topic.partitions[Int(partition)])
@@ -26,12 +27,15 @@ extension Partition {
     /// True if clients cannot write to the partition, because it is a copy of another cluster's partition.
     package var isMirrored: Bool { mirror.map { $0.topic.phase != .stopped } ?? false }
 
-    /// True if the log has only the source's leader epochs. A leader then does not add its own epoch to the log.
+    /// True if the log is mirrored and has not failed over, so that it contains only the source cluster's leader
+    /// epochs. The local leader does not add its own epoch to such a log.
     var keepsSourceEpochs: Bool { mirror.map { !$0.topic.phase.isDetached } ?? false }
 
-    /// Returns true if the log must drop a leader epoch that has no records, because the log would otherwise reject the
-    /// source's batches, which have lower epochs. A follower whose records have all been deleted keeps its epoch,
-    /// because only that epoch can reveal that the follower has missed a failback.
+    /// Returns true if a mirrored log must remove a leader epoch without records from its leader epoch cache. The log
+    /// would otherwise reject the source's batches, which have lower epochs.
+    ///
+    /// A follower whose records have all been deleted keeps the epoch, because only that epoch can reveal that the
+    /// follower has missed a failback.
     func mustDropEmptyEpoch(asLeader isLeader: Bool) -> Bool {
         let isPurged = log.logStartOffset > .zero && log.logStartOffset == log.logEndOffset
         return keepsSourceEpochs && (isLeader || !isPurged)
@@ -43,15 +47,16 @@ extension Partition {
         mirror.map { (log.latestEpoch ?? .none).rawValue < $0.topic.failoverEpoch } ?? false
     }
 
-    /// The limit for `read_committed` consumers, compaction and uploads. In a mirrored topic, this offset excludes
-    /// every record that a failover would remove or abort.
+    /// The last stable offset, which limits `read_committed` consumers, compaction and uploads to tiered storage. In a
+    /// mirrored topic, this offset also excludes every record that a failover would remove or abort.
     package var lastStableOffset: Offset {
         let stable = log.lastStableOffset(highWatermark: highWatermark)
         guard let mirror, isMirrored || precedesFailover else { return stable }
         return min(stable, max(Offset(mirror.cut.stableOffset), log.earliestOffset))
     }
 
-    /// True if the replica must compare its log with the mirror's cut before it can lead.
+    /// True if the log extends beyond the offset at which a failover or failback of the cluster mirror truncates it
+    /// (the cut). The replica must handle these records before it can become the leader.
     package var hasRecordsBeyondCut: Bool {
         guard let mirror, log.logEndOffset.rawValue > mirror.cut.endOffset else { return false }
         return mirror.topic.phase == .logTruncation
@@ -67,7 +72,8 @@ extension Partition {
         return OffsetAndEpoch(offset: log.logEndOffset, epoch: log.latestEpoch ?? epoch)
     }
 
-    /// Applies a new state of the mirror, and wakes the consumers that wait for the next cut.
+    /// Applies a new state of the cluster mirror to this partition, and wakes the waiting fetches, because the last
+    /// stable offset may have advanced.
     package func apply(_ mirror: PartitionMirrorState?) {
         self.mirror = mirror
         fetchWatches.recordChange()
@@ -75,7 +81,8 @@ extension Partition {
         for sharePartition in sharePartitions { sharePartition.logAdvanced() }
     }
 
-    /// Returns the result of a write to a mirrored topic, or nil if the write may proceed.
+    /// Intercepts a write to a read-only mirrored topic, and returns the outcome for the writer. Returns nil if the
+    /// topic is writable and the append may proceed.
     func mirrorOutcome(of part: PartitionProduceRequest) -> AppendOutcome? {
         guard let mirror, case let topic = mirror.topic, topic.phase != .stopped else { return nil }
         guard part.end != nil else {
@@ -93,7 +100,8 @@ extension Partition {
             : .appended(ProducePartitionResult(), requiredOffset: .zero)
     }
 
-    /// The reason why the leader cannot append batches of the mirror at present, or nil if the leader can append.
+    /// The reason why the leader cannot append batches from the source cluster at present, or nil if the leader can
+    /// append them.
     package var mirrorAppendObstacle: String? {
         // A failover appends only transaction markers, which may use the disk reserve.
         guard hasSpaceAsLeader(isTransactionMarker: mirror?.topic.phase == .stopping) else {
@@ -104,14 +112,15 @@ extension Partition {
             ? nil : "The broker has too many open files."
     }
 
-    /// Appends batches as the leader, without changing their offsets and leader epochs.
+    /// Appends batches from the source cluster to the leader's log, without changing their offsets and leader epochs.
     package func appendMirrored(_ batches: SharedBytes, recordCount: Int) throws(LogError) {
         // Report the append even if it throws, because a full disk can fail the append after it wrote some batches.
         defer { appendedAsLeader(bytes: batches.count, records: recordCount) }
         _ = try log.append(replicated: batches, now: context.loop.wallTime)
     }
 
-    /// True if enough replicas are in sync, and each of them durably has exactly this leader's log.
+    /// True if the ISR has at least `min.insync.replicas` members, and every replica that may be elected has durably
+    /// replicated the leader's whole log.
     package var isLogEqualInISR: Bool {
         guard let leader, leader.hasEnoughInSync, leader.highWatermark == log.logEndOffset,
             !hasUnsyncedTruncation
@@ -122,12 +131,13 @@ extension Partition {
         }
     }
 
-    /// Returns the offset to which the log is truncated if its records from `offset` on must be removed.
+    /// Returns the offset to which the log must be truncated in order to remove the records from `offset` on.
     ///
-    /// A failback also undoes the compaction and the deletions that the divergent records have caused. While the
-    /// mirror's committed state is in the phase `logTruncation`, the whole log is therefore removed if it
-    /// `mayLackSharedRecords`, and the mirror copies the log from the source again. The log start offset decreases if
-    /// it is above `offset`, because the source has other records at these offsets.
+    /// For a mirrored topic, the result can differ from the usual truncation in two ways, because a failback must also
+    /// undo the effects of the divergent records. If a compaction may have removed earlier records because of the
+    /// divergent records (`mayLackSharedRecords`), the whole log is removed in the phase `logTruncation`, and the
+    /// mirror copies the log again. If the log start offset is above `offset`, it decreases, because the source has
+    /// other records at these offsets.
     func truncationTarget(removingFrom offset: Offset) -> Offset {
         guard let mirror else { return max(offset, log.logStartOffset) }
         let isCompacted = mayLackSharedRecords(below: offset)
@@ -137,28 +147,29 @@ extension Partition {
         return isMirrored || precedesFailover ? offset : max(offset, log.logStartOffset)
     }
 
-    /// Returns true if a record from `offset` on, which a cluster mirror removes, may have replaced an earlier record
-    /// with the same key in a compaction.
+    /// Returns true if compaction may have removed a record below `offset` because a record at or above `offset` has
+    /// the same key. If a cluster mirror truncates the log at `offset`, that key would then be missing.
     func mayLackSharedRecords(below offset: Offset) -> Bool {
         guard let mirror else { return false }
-        // A replica that was absent during the phase `logTruncation` removes its divergent records when it returns. In
-        // any other truncation, an offset gap beyond `offset` was copied from the source and affects no earlier record.
+        // Offset gaps matter only in a failback, which a replica that was down during the phase `logTruncation`
+        // performs when it returns. In any other truncation, a gap above `offset` was copied from the source cluster
+        // and affects no earlier record.
         let mayBeFailback =
             mirror.topic.phase == .logTruncation || offset.rawValue <= mirror.cut.sharedEndOffset
         return log.cleanedUpTo > offset || mayBeFailback && mayHaveCopiedCompaction(beyond: offset)
     }
 
-    /// Returns true if the log may have been copied from a replica whose compaction had passed `offset`. The copy does
-    /// not show up to which offset that replica had compacted its log. If data batches follow `offset`, any copied
-    /// offset gap therefore counts as a sign of such a compaction.
+    /// Returns true if this log may have been fetched from a replica that had compacted its log beyond `offset`. A
+    /// follower cannot see how far that replica had compacted. Any fetched offset gap therefore counts as evidence of
+    /// such a compaction, unless only transaction markers follow `offset`.
     private func mayHaveCopiedCompaction(beyond offset: Offset) -> Bool {
         log.isCompacted(from: offset)
             || settings.cleaning != nil && log.copiedGapEnd > log.logStartOffset
                 && !hasOnlyMarkers(from: offset)
     }
 
-    /// Returns the impact of removing the committed batches from `offset` on. The switch of a cluster mirror removes
-    /// only the markers of transactions that have no records, and therefore loses no data.
+    /// Returns whether the removal of the committed batches from `offset` on loses data. A planned switch of a cluster
+    /// mirror loses no data, because it removes only the markers of transactions that have no records.
     func impactOfRemovingCommitted(from offset: Offset) -> SetAsideImpact {
         (isMirrored || precedesFailover) && hasOnlyMarkers(from: offset) ? .noLoss : .committed
     }
@@ -187,8 +198,8 @@ extension Partition {
         }
     }
 
-    /// Returns the end of the batch that contains the last offset of the cut. A cut ends inside a batch if a
-    /// transaction has committed a group offset there, and a log can end only after a whole batch.
+    /// Returns `cutEnd`, rounded up to the end of a batch, because a log can be truncated only between batches. The end
+    /// offset of a mirror's failover can be inside a batch if a transaction has committed a group offset there.
     private func endOfLastBatch(below cutEnd: Offset) throws(LogError) -> Offset {
         guard cutEnd > log.logStartOffset else { return cutEnd }
         var batches = try log.read(
@@ -200,8 +211,9 @@ extension Partition {
         return header.nextOffset
     }
 
-    /// Continues the election of a replica that could not become the leader because it had records beyond the mirror's
-    /// cut. If such records remain, this method sets them aside. Otherwise the replica becomes the leader.
+    /// Makes an elected replica of a mirrored topic the leader once its log ends at the offset that the failover or
+    /// failback requires (the cut). If the log still has records beyond that offset, this method first sets them aside
+    /// and truncates the log.
     package func truncateToCutAndLead() {
         guard role == .idle, assigned.leader == context.nodeID, !isOffline, !isWaitingToLead,
             !lifecycle.isPaused, let mirror
@@ -211,7 +223,8 @@ extension Partition {
             var end = Offset(mirror.cut.endOffset)
             if mirror.topic.phase == .stopping { end = try endOfLastBatch(below: end) }
             guard end < log.logEndOffset else {
-                // The failover epoch marks the log as truncated.
+                // No record has to be removed. Begin the failover's leader epoch, which shows that this log needs no
+                // further truncation.
                 try log.beginEpoch(assigned.leaderEpoch)
                 return becomeLeader(assigned, isFromResponse: false)
             }

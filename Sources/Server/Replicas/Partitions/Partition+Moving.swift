@@ -7,9 +7,10 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Starts and ends the replacement of a replica's log, for a move between log directories or for a rebuild.
+/// Starts and cancels a replica's future log, for a move between log directories or for a rebuild from the leader.
 extension Partition {
-    /// Blocks appends until the swap ends or `unblockAppends` is called. Returns false if the swap must wait.
+    /// Blocks appends while the future log replaces the current log, until that swap ends or `unblockAppends` is
+    /// called. Returns false if the swap cannot begin yet.
     func blockAppends() -> Bool {
         guard lifecycle.beginSwap() else { return false }
         replicaManager.followerListener?.followerOffsetsChanged(self)
@@ -26,7 +27,8 @@ extension Partition {
     /// move to any other directory. If `target` is the current directory, the call only cancels.
     package func move(to target: LogDirectoryHandle, resuming copied: PartitionLog? = nil) {
         if let copied, target === directory {
-            // A crash has interrupted the swap of a rebuild, which starts again if the log still needs it.
+            // A future log in the current log's directory is left over from a rebuild that a crash has interrupted.
+            // Remove it. The rebuild starts again if the log still needs it.
             return replicaManager.placement.remove(copied, of: self, in: target, after: .zero)
         }
         if let future, future.directory === target { return }
@@ -34,10 +36,12 @@ extension Partition {
         if target !== directory { copy(into: target, resuming: copied, for: nil) }
     }
 
-    /// The directory in which a rebuild writes its replacement. A rebuild that supersedes a move completes that move.
+    /// The log directory in which a rebuild writes its future log. If a move between log directories is in progress,
+    /// this is the move's target, so the rebuild also completes the move.
     var rebuildDirectory: LogDirectoryHandle { future?.directory ?? directory }
 
-    /// Starts a future log whose first section comes from the leader.
+    /// Creates the future log for a rebuild. The first part of that log is fetched from the leader, and the rest is
+    /// copied from the current log.
     func copyFromLeader(for rebuilder: ReplicaRebuilder) {
         let target = rebuildDirectory
         discardReplacement()
@@ -47,7 +51,8 @@ extension Partition {
         copy(into: target, for: rebuilder)
     }
 
-    /// Discards a replacement that has the leader's batches. A move that the replacement has superseded starts again.
+    /// Discards the future log of a rebuild. If the rebuild had taken over a move between log directories, that move
+    /// starts again.
     func abandonCopyFromLeader() {
         guard lifecycle.source == .leader, let target = future?.directory else { return }
         discardReplacement()
@@ -135,7 +140,8 @@ extension Partition {
     private func emptyCopy(in target: LogDirectoryHandle) throws(LogError) -> PartitionLog {
         let id = UUID.random { context.node.world.entropy.next() }
         // At startup, Apache Kafka replaces a log with a future log in the same log directory, even if the future log
-        // is incomplete. Such a copy therefore has the name of a deleted log until it is complete.
+        // is incomplete. A future log in the current log's directory is therefore named like a deleted log until it is
+        // complete.
         let path =
             target === directory
             ? "\(target.path)/\(LogDirectoryName.deleted(name, id))"
@@ -168,8 +174,8 @@ extension Partition {
         return moved.directory
     }
 
-    /// Cancels a move between log directories or an attempt of a rebuild. The partial future log has no
-    /// readers, so it is deleted immediately unless its directory is offline.
+    /// Cancels the current move between log directories or the current attempt to rebuild the log. The partial future
+    /// log has no readers, so it is deleted immediately unless its directory is offline.
     func discardReplacement() {
         guard let ended = future else { return }
         future = nil

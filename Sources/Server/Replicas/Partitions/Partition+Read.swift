@@ -202,7 +202,8 @@ extension Partition {
         return result
     }
 
-    /// Returns the reason why a consumer may not read beyond `end`, or nil if the log ends there.
+    /// Returns the reason why a consumer may not read beyond `end`: an open transaction or uncommitted records. Returns
+    /// nil if `end` is the log end offset.
     private func obstacle(at end: Offset) -> FetchPartitionResult.Obstacle? {
         guard end < log.logEndOffset else { return nil }
         return end < highWatermark ? .openTransaction : .uncommittedRecords

@@ -10,16 +10,17 @@ internal import Telemetry
 /// Decides when a follower must replace its log with a copy of the leader's log (decisions 0350 and 0507).
 ///
 /// The follower records the cause in its `ReplicaHealth`, and keeps appending the fetched batches as a Kafka follower
-/// does. The log stays this replica's log until the `ReplicaRebuilder` has completed a replacement.
+/// does. The current log stays in use until the `ReplicaRebuilder` has completed the future log that replaces it.
 extension Partition {
     // MARK: The follower
 
-    /// Examines the records of a fetch response before the follower appends them.
+    /// Starts a rebuild of the log if offset gaps in the fetched records show that this follower may have missed a
+    /// tombstone or a transaction marker. Call this method before the follower appends the records.
     func checkForMissedCompaction(in records: SharedBytes, leaderHighWatermark: Offset)
         throws(LogError)
     {
-        // In a topic that is not compacted, a gap may mean that the leader has lost records. A copy of the leader's log
-        // could then lack records that this replica still has.
+        // Only a compacted topic is rebuilt. In any other topic, an offset gap may mean that the leader has lost
+        // records, so a copy of the leader's log could lack records that this replica still has.
         guard !lifecycle.isSwapping else { return }
         if settings.cleaning != nil,
             let end = try endOfMissedRecords(in: records, leaderHighWatermark: leaderHighWatermark)
@@ -50,7 +51,7 @@ extension Partition {
         var batches: [(offsets: Range<Offset>, recordCount: Int)] = []
         do throws(RecordBatchError) {
             while let batch = try sequence.next() {
-                // The append rejects corrupt batches whose offsets do not ascend.
+                // Ignore corrupt batches whose offsets do not ascend, because the append rejects them.
                 guard batch.baseOffset < batch.nextOffset,
                     batch.baseOffset >= batches.last?.offsets.upperBound ?? log.logEndOffset
                 else { return nil }
@@ -59,27 +60,30 @@ extension Partition {
         } catch {
             throw .corruptBatch(error)
         }
-        // The new batches of a mirrored topic have the gaps of the source's compaction, which all replicas share.
+        // In a mirrored topic, ignore the gaps above the leader's high watermark. These gaps come from the source
+        // cluster's compaction, and all replicas have them.
         return LogRebuild.endOfLastGap(
             in: batches, after: log.logEndOffset,
             below: isMirrored ? leaderHighWatermark : Offset(.max))
     }
 
-    /// Continues a rebuild in a new leader epoch. Call this method before the first fetch.
+    /// Resumes the rebuild of the log from the leader in a new leader epoch, if the log needs a rebuild. Call this
+    /// method before the first fetch.
     func resumeRebuild() {
         guard rebuildCause != nil else { return }
         rebuilder = ReplicaRebuilder(
             self, isOutsideISR: !assigned.inSyncReplicas.contains(context.nodeID))
     }
 
-    /// Starts a rebuild if this follower's health has begun to require a rebuild in the current leader epoch.
+    /// Starts to rebuild the log from the leader if this follower needs a rebuild and has not started it yet.
     func startRebuildIfNeeded() {
         guard rebuilder == nil, follower != nil, rebuildCause != nil else { return }
         rebuilder = ReplicaRebuilder(self, isOutsideISR: false)
     }
 
-    /// Leaves the repair of the corrupt ranges to a rebuild. Fetching only these ranges could resurrect deleted keys,
-    /// because each replica compacts independently. Returns false if no replacement can be built at present.
+    /// Repairs the corrupt ranges by rebuilding the whole log from the leader. Fetching only these ranges could
+    /// resurrect deleted keys, because each replica compacts independently. Returns false if a rebuild is not possible
+    /// at present.
     package func repairByRebuild() -> Bool {
         guard follower != nil else { return false }
         log.isRepairedByRebuild = true
@@ -88,7 +92,7 @@ extension Partition {
         return rebuilder != nil && rebuilder?.obstacle == nil
     }
 
-    /// Ends the rebuild in this leader epoch, and discards an incomplete replacement.
+    /// Stops the rebuild of the log for the current leader epoch, and discards the incomplete future log.
     func endRebuild() {
         rebuilder.take()?.stop()
         markUnrepairedByRebuild()
@@ -118,14 +122,15 @@ extension Partition {
 
     private var deleteRetention: Duration { settings.cleaning?.deleteRetention ?? .zero }
 
-    /// Records a follower's read for a replacement of its log. Returns an error result if this log must not replace
-    /// the follower's log at present, and otherwise nil.
+    /// Records on the leader that a follower is fetching this log in order to rebuild its own log. Returns an error
+    /// result if this log is not currently a safe source for a rebuild, and nil otherwise.
     func recordCopy(_ copy: LogCopyField, from offset: Offset) -> FetchPartitionResult? {
         guard let isHighWatermarkCurrent = leader?.isHighWatermarkCurrent else {
             return .failure(.notLeaderOrFollower)
         }
-        // An unconfirmed gap may be a lost segment whose records the follower still has. After a compaction above the
-        // high watermark, the follower cannot know which later records have replaced the removed records.
+        // Reject the rebuild in two cases. An offset gap that no other replica has confirmed may be a lost segment
+        // whose records the follower still has. After a compaction above the high watermark, the follower cannot know
+        // which later records have replaced the removed records.
         guard log.health.unconfirmedGaps.isEmpty,
             isHighWatermarkCurrent || !log.isCompacted(from: highWatermark)
         else { return .failure(.offsetNotAvailable) }

@@ -5,15 +5,15 @@ package import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The single place that every removal and every rewrite of a running replica's records passes (decision 0507).
+/// The check that a running replica must pass before it removes or rewrites any record (decision 0507).
 extension Partition {
-    /// The leadership that this replica follows, or nil if this replica is not a follower.
+    /// The leader that this replica follows and its leader epoch, or nil if this replica is not a follower.
     var followedLeadership: PartitionLeadership? {
         follower.map { PartitionLeadership(leader: $0.leader, epoch: $0.leaderEpoch) }
     }
 
-    /// Returns the decision of the `RemovalPolicy` about the records at `offsets`, and logs that decision. Call this
-    /// method before the log changes.
+    /// Returns and logs the decision of the `RemovalPolicy` about whether the records at `offsets` may be removed for
+    /// `reason`. Call this method before the log changes.
     package func decideRemoval(of offsets: Range<Offset>, _ reason: RemovalReason)
         -> RemovalPolicy.Decision
     {
@@ -28,8 +28,8 @@ extension Partition {
 }
 
 extension ShardContext {
-    /// Returns the decision of the `RemovalPolicy` about the records of the log `name`, and logs that decision. Only
-    /// the removal of a log that cannot be opened calls this method directly.
+    /// Returns and logs the decision of the `RemovalPolicy` about whether records of the log `name` may be removed.
+    /// Call this method directly only for a log that cannot be opened, and otherwise use `Partition.decideRemoval`.
     func decideRemoval(
         of offsets: Range<Offset>, in name: TopicPartition, _ reason: RemovalReason,
         following followed: PartitionLeadership? = nil, highWatermark: Offset = .zero

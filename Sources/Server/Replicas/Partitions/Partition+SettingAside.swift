@@ -29,7 +29,8 @@ extension Partition {
         }
     }
 
-    /// Returns the removal that restarts the log of a follower, or of a replica that waits to lead, at `offset`.
+    /// Returns a `Removal` that discards all records and restarts the log at `offset`. It applies to a follower, or to
+    /// an elected replica whose log is behind the remote log.
     func removalOfWholeLog(restartingAt offset: Offset, impact: SetAsideImpact?) -> Removal {
         let reason: RemovalReason =
             followedLeadership.map { .outsideLeaderLog($0, mayBeCommitted: impact != nil) }
@@ -119,11 +120,13 @@ extension Partition {
         directory.background.run(task) { error in bound.post { $0(error) } }
     }
 
-    /// Returns the impact with which the records are set aside.
+    /// Returns the data loss classification for the records of `removal`, which is stored with them in the set-aside
+    /// store.
     private func impactOfKeeping(_ removal: Removal) -> SetAsideImpact {
         guard context.isDeletionHeld else { return removal.impact ?? .possiblyCommitted }
-        // During the deletion hold, raise the impact. The assessment assumes that the leader was elected from a current
-        // ISR, but a recovered quorum may have an outdated ISR with a replica that lacks committed records.
+        // Raise the classification by one level while deletions are suspended after a quorum recovery. The normal
+        // classification assumes that the leader was elected from a current ISR. A recovered quorum may have an
+        // outdated ISR, which can include a replica that lacks committed records.
         return removal.impact == nil ? .possiblyCommitted : .committed
     }
 
@@ -163,8 +166,8 @@ extension Partition {
 
     // MARK: Logs that recovery has repaired
 
-    /// Prepares a log that recovery has verified for the role in `state`. A leader keeps its unreliable records,
-    /// because it cannot fetch them again.
+    /// Prepares a log after log recovery for the replica's role in `state`. A leader keeps the records that recovery
+    /// has marked as unreliable, because it cannot fetch them again.
     func prepareRecoveredLog(for state: ReplicaAssignmentState) {
         do throws(LogError) {
             let isOnlyReplica = state.replicas == [context.nodeID]
@@ -188,7 +191,8 @@ extension Partition {
         lowerCheckpointsToLogEnd()
     }
 
-    /// Clears the loss that recovery has found, because this replica leads or has caught up with its leader.
+    /// Clears the log's record that recovery has found a data loss. Call this method once the replica leads or has
+    /// caught up with its leader.
     func clearLoss() {
         guard log.loss != nil else { return }
         do throws(LogError) {
@@ -219,7 +223,8 @@ extension Partition {
         }
     }
 
-    /// Adds an entry without records to the set-aside store. Calls `stored` on this loop once the entry is durable.
+    /// Reports lost records by adding an entry to the set-aside store that describes the loss but contains no data.
+    /// Calls `stored` on this event loop once the entry is durable.
     private func reportLostRecords(
         _ reason: SetAsideReason, offsets: Range<Offset>?, stored: @escaping () -> Void
     ) {

@@ -15,16 +15,18 @@ extension Partition {
         try writeMoveMarker(to: moved.directory)
         let fileSystem = context.node.world.fileSystem
         do throws(LogError) {
-            // The copy must durably have the name of a future log before the current log loses its name.
+            // The future log must be durably named as a future log before the current log is renamed.
             if case let path = completePath(of: moved), path != moved.log.directory,
                 moved.log.isOnDisk
             {
                 try Self.renameDurably(moved.log.directory, to: path, on: fileSystem)
             }
-            // The old log gets the future log's unique ID, from which a startup knows that the future log is complete.
+            // The new name of the old log contains the future log's unique ID. After a crash, that name proves that the
+            // future log is complete.
             return try log.renameForReplacement(moved.log.manifestHead.logID.uuid)
         } catch {
-            // Keep the future log's name if the current log was already renamed, because a startup then needs it.
+            // Undo the renaming of the future log only if the current log was not renamed. Otherwise the next startup
+            // needs the future log under its new name.
             if !log.isOnDisk || fileSystem.exists(log.directory) {
                 renameFutureLog(from: completePath(of: moved), to: moved.log.directory)
             }
@@ -32,7 +34,8 @@ extension Partition {
         }
     }
 
-    /// Returns the path at which a startup finds the complete future log during the swap.
+    /// Returns the path that the complete future log has during the swap, where the next startup finds it after a
+    /// crash.
     private func completePath(of moved: FutureReplica) -> String {
         guard moved.directory === directory else { return moved.log.directory }
         return directory.path(ofFuture: name, moved.log.manifestHead.logID.uuid)
@@ -129,11 +132,13 @@ extension Partition {
         }
     }
 
-    /// The assessment of the log that a rebuild replaces. The entry of an ordinary rebuild is superseded data, which
-    /// expires when the disk is low on space. The rebuilds after an outage could otherwise fill the disk.
+    /// Whether the old log that a rebuild replaces may contain committed records that the new log lacks.
     ///
-    /// A leader that runs Apache Kafka does not detect lost segments. After an unclean election, a leader may lack both
-    /// a compacted value and the record that had overwritten that value.
+    /// An ordinary rebuild after a missed compaction loses nothing. Its old log expires from the set-aside store when
+    /// the disk is low on space, because the rebuilds after an outage could otherwise fill the disk.
+    ///
+    /// Other rebuilds may lose records. A leader that runs Apache Kafka does not detect lost segments. After an unclean
+    /// election, a leader may lack both a compacted value and the record that had overwritten that value.
     private var impactOfReplacedLog: SetAsideImpact {
         let isOrdinary =
             rebuildCause == .missedCompaction && !context.isDeletionHeld
@@ -216,7 +221,7 @@ extension Partition {
         log.highWatermarkAdvanced(to: highWatermark)
         if isFollowing { replicaManager.followerListener?.followingBegan(self) }
         syncIfNeeded()
-        // A deletion may have been waiting for a sync of the previous log.
+        // A DeleteRecords request may have been waiting for a sync of the previous log.
         logStartBecameDurable()
         replicaManager.placement.reportDirectory(of: self)
     }

@@ -2,7 +2,7 @@ internal import LogStorage
 internal import Model
 internal import ServerCore
 
-/// The rule that a transaction marker is as durable as the transaction coordinator's log, even in a topic with
+/// Syncs transaction markers so that they are as durable as the transaction coordinator's log, even in a topic with
 /// `flush.before.ack=false` (docs/design/coordinators.md).
 ///
 /// The coordinator never resends a marker once it has recorded that the transaction is complete. If a power failure
@@ -17,14 +17,15 @@ extension Partition {
                     .flushBeforeAck
     }
 
-    /// Starts a commit for an unsynced transaction marker, unless a commit is in flight. The records after the marker
-    /// need no second commit, so `acknowledgeUnsyncedRecords` decides on the next commit when this commit has ended.
+    /// Schedules a sync for an unsynced transaction marker, unless a sync is already in flight. In that case,
+    /// `acknowledgeUnsyncedRecords` decides after that sync whether another sync is needed, because ordinary records
+    /// after the marker need none.
     func syncTransactionMarker() {
         if syncState == .idle { replicaManager.groupCommit.add(self) }
     }
 
     /// Acknowledges the records that were appended during a sync, if the topic does not require their sync. Starts the
-    /// next commit instead if these records include a transaction marker.
+    /// next sync instead if these records include a transaction marker.
     func acknowledgeUnsyncedRecords() {
         if !settings.flushBeforeAck, role != .idle { syncIfNeeded() }
     }

@@ -113,7 +113,7 @@ extension Partition {
     }
 
     /// Returns true if the log may end below the end of the remote segments, in which case new records would reuse the
-    /// offsets of uploaded records. Such a log is possible after a broker restart and after an unclean election
+    /// offsets of uploaded records. This can happen after a broker restart and after an unclean election
     /// (docs/design/tiered-storage.md).
     func needsRemoteEndCheck(toLead state: ReplicaAssignmentState) -> Bool {
         guard settings.tiering != nil, replicaManager.remoteLogs != nil,
@@ -162,8 +162,9 @@ extension Partition {
         guard follower != nil || isWaitingToLead, !areAppendsBlocked, !lifecycle.isTruncating,
             offset > log.logEndOffset
         else { return }
-        // A follower restarts because its leader no longer has these offsets locally. An elected replica has no proof
-        // that the bucket has its records, so it sets the records aside (docs/design/tiered-storage.md).
+        // A follower restarts its log because its leader has these offsets only in remote storage. An elected replica
+        // restarts its log without proof that the bucket has its records, so it sets the records aside
+        // (docs/design/tiered-storage.md).
         let removal = removalOfWholeLog(
             restartingAt: offset,
             impact: isWaitingToLead ? .possiblyCommitted : impact(ofRestartingAt: offset))

@@ -17,11 +17,11 @@ package final class Partition {
     package let name: TopicPartition
     package private(set) var log: PartitionLog
     package private(set) var directory: LogDirectoryHandle
-    /// The state of the log's replacement and truncation.
+    /// Whether the log is serving normally, is being copied to a future log, is being swapped or is being truncated.
     var lifecycle = ReplicaLifecycle()
-    /// The driver that writes the log's replacement, while `lifecycle` has a replacement.
+    /// The driver that writes the future log during a move between log directories or a rebuild, or nil otherwise.
     package var future: FutureReplica?
-    /// The driver that starts replacements from the leader's log, while this follower has a `rebuildCause`.
+    /// The driver that rebuilds this follower's log from the leader, or nil if the log needs no rebuild.
     var rebuilder: ReplicaRebuilder?
     var truncationClassifier: TruncationClassifier
     package unowned let replicaManager: ReplicaManager

@@ -8,14 +8,15 @@ package import ProducerState
 /// The interface through which a shard's replicas reach their records in tiered storage (KIP-405). No method waits for
 /// the object store.
 package protocol RemoteLogAccess: AnyObject {
-    /// True if the broker has confirmed that its cluster owns the bucket. Otherwise the topic configs may be outdated
-    /// or belong to a copy of the cluster, and a replica must not discard remote records because of these configs
-    /// (docs/design/tiered-storage.md).
+    /// True if the broker has confirmed that its cluster owns the tiered storage bucket. Until then, the topic configs
+    /// may be outdated or belong to a clone of the cluster, so a replica must not discard remote records because of
+    /// these configs (docs/design/tiered-storage.md).
     var ownsBucket: Bool { get }
-    /// Called before the reads of one fetch. These reads share one limit for their downloads
-    /// (docs/design/tiered-storage.md).
+    /// Called before the broker reads the partitions of one Fetch request. All remote reads of that request share one
+    /// download limit (docs/design/tiered-storage.md).
     func beginFetch()
-    /// Called after the reads of one fetch. Starts their downloads.
+    /// Called after the broker has read the partitions of one Fetch request. Starts the downloads that the remote reads
+    /// have requested.
     func endFetch()
     /// Reads batches from `request.offsets`, which must begin below the local log. If the result is `pending`, the
     /// implementation calls `Partition.remoteReadFinished` when the read should be repeated.
@@ -68,8 +69,9 @@ package struct RemoteReadRequest: Sendable {
     package var minOneBatch = true
     /// True if the result must list the aborted transactions.
     package var isReadCommitted = false
-    /// False for the first read of a fetch, which may still find records in its other partitions. A first read does not
-    /// evict the unread records of other partitions from the cache.
+    /// True if the fetch has already waited for records. False in the fetch's first attempt, which may still find
+    /// records in its other partitions. A first attempt does not evict the unread records of other partitions from the
+    /// cache.
     package var hasWaited = true
 
     package init(_ offsets: Range<Offset>, maxBytes: Int) {
@@ -115,7 +117,7 @@ package struct RemoteLogFailure: Error, Hashable, Sendable {
         case encryption
         /// Another cluster writes to the bucket.
         case foreignBucket
-        /// The cluster may be a copy of the cluster that owns the bucket.
+        /// The broker cannot confirm that its cluster owns the bucket, because the cluster may be a clone of the owner.
         case unconfirmedOwner
         /// The topic `__remote_log_metadata` is unavailable or lacks a segment.
         case metadata
@@ -133,7 +135,7 @@ package struct RemoteLogFailure: Error, Hashable, Sendable {
 }
 
 extension RemoteLogFailure.Cause {
-    /// The name of the cause in the node's observations and in the JSON output of the tools.
+    /// The name of the failure cause in the node's health data and in the JSON output of the tools.
     package var name: String {
         switch self {
         case .store(.noSuchKey): "missing-object"

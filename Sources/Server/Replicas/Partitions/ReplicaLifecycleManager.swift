@@ -127,13 +127,14 @@ package final class ReplicaLifecycleManager {
     }
 
     /// Returns true if an offline log directory may hold the replica's log, although the metadata does not assign the
-    /// replica to that directory. That is the case after a move to that directory, and after an undeletion.
+    /// replica to that directory. This can happen after a move to that directory, and after the topic was undeleted.
     private func mayBeInOfflineDirectory(_ key: PartitionKey, _ state: PartitionImage) -> Bool {
         let storage = replicaManager.storage
         if moveMarkers.contains(where: { $0.key == key && storage.directory($0.target) == nil }) {
             return true
         }
-        // If an undeletion has elected a replica without a log, the operator has accepted an empty partition.
+        // If a replica without a log was elected when the topic was undeleted, the operator has accepted an empty
+        // partition.
         guard storage.hasOffline, !state.reliesOnData(of: context.nodeID) else { return false }
         return context.image.deletedTopic(key.topicID)?.partitions(on: context.nodeID)
             .contains(key.partition) == true
@@ -295,7 +296,7 @@ package final class ReplicaLifecycleManager {
     /// be created, and is deleted after `file.delete.delay.ms`. The log of a topic that can be undeleted is retained.
     ///
     /// - Parameter isStray: True if no deletion is known to have been requested. The files are then kept as a stray
-    ///   log. During the deletion hold, every log that has records is kept as a stray log.
+    ///   log. While deletions are suspended after a quorum recovery, every log that has records is kept as a stray log.
     package func discard(_ partition: Partition, isStray: Bool = false) {
         let log = partition.log
         let offsets = log.logStartOffset..<(log.size > 0 ? log.logEndOffset : log.logStartOffset)
@@ -309,8 +310,8 @@ package final class ReplicaLifecycleManager {
             partition.directory.markCheckpointsStale(partition.name)
             context.controlPlane?.run { $0.requestCheckpoints() }
         }
-        // Keep the log as a stray log during the deletion hold. Outdated metadata can show a topic as deleted although
-        // the topic was undeleted and has received records.
+        // Keep the log as a stray log while deletions are suspended after a quorum recovery. The recovered metadata can
+        // show a topic as deleted although the topic was later undeleted and has received records.
         if !(isStray && isHeld), replicaManager.deletedLogListener?.retain(partition) == true {
             return
         }
@@ -350,7 +351,7 @@ package final class ReplicaLifecycleManager {
         directory.markCheckpointsStale(name)
         context.controlPlane?.run { $0.requestCheckpoints() }
         let (path, fileSystem) = (directory.path(of: name), context.node.world.fileSystem)
-        // The offsets of an unreadable log are unknown.
+        // Use the whole offset range, because the offsets of an unreadable log are unknown.
         let offsets = Offset.zero..<Offset(.max)
         if context.decideRemoval(of: offsets, in: name, isStray ? .stray : .unassigned) != .delete {
             keepStray(name, in: directory) { id throws(LogError) in

@@ -37,8 +37,8 @@ package protocol CorruptionListener: AnyObject {
     func corruptionRepaired(in key: PartitionKey)
     /// Called after the whole log has been replaced.
     func logReplaced(_ key: PartitionKey)
-    /// Called when a leadership transfer away from a corrupt leader cannot continue, because the leadership has ended
-    /// or the controller has rejected the change.
+    /// Called when a leader with a corrupt log can no longer transfer its leadership to another replica, because the
+    /// leadership has ended or the controller has rejected the change.
     func endLeadershipTransfer(of key: PartitionKey)
 }
 
@@ -49,9 +49,11 @@ package protocol DeletedLogListener: AnyObject {
     /// Called when a replica is removed whose log could not be opened.
     func unreadableLogRemoved(
         _ key: PartitionKey, name: TopicPartition, in directory: LogDirectoryHandle)
-    /// Returns true if a new replica must not be created yet, because a retained log may become its log.
+    /// Returns true if the broker must not create an empty log for a new replica yet, because the topic may be
+    /// undeleted and its retained log may still be restored.
     func defersOpening(_ key: PartitionKey, of topic: Identifier, _ state: PartitionImage) -> Bool
-    /// Called when a replica may have become the leader of an undeleted topic.
+    /// Ends the transactions that were open when the topic was deleted. Called when a replica may have become the
+    /// leader of an undeleted topic.
     func endTransactionsFromBeforeDeletion(in partition: Partition)
 }
 

@@ -4,8 +4,8 @@ internal import Ports
 package import Replication
 internal import ServerCore
 
-/// The behaviour of a leader that has lost both its lease and its followers (`LeaderIsolationDetector`,
-/// docs/design/replication.md).
+/// Handles a leader that is isolated from the cluster, which means that neither the controller renews its lease nor its
+/// followers fetch (`LeaderIsolationDetector`, docs/design/replication.md).
 extension ReplicaManager {
     /// Returns true if this broker leads the partition according to its own metadata, but has probably been replaced.
     package func isIsolatedLeader(of key: PartitionKey) -> Bool {

@@ -4,8 +4,9 @@ internal import Records
 internal import ServerCore
 
 extension ReplicaManager {
-    /// Returns the key under which `retriableErrors` tracks the producer of a batch. A rejection from the time when the
-    /// broker did not know the topic's name is first moved to that key.
+    /// Returns the key under which `retriableErrors` tracks a batch's producer on this partition. If a rejection was
+    /// recorded by topic name while the broker did not know the topic, this method first moves that rejection to the
+    /// returned key.
     func rejectionKey(_ partition: PartitionKey, _ header: RecordBatchHeader)
         -> RetriableErrorTracker.Key
     {

@@ -5,10 +5,12 @@ internal import Ports
 internal import Replication
 internal import ServerCore
 
-/// The driver of `SlowReplicaDetector`, which keeps slow disks and links out of the ISRs (docs/design/replication.md).
+/// Measures the replicas' latencies for the `SlowReplicaDetector`, and removes replicas with a slow disk or network
+/// link from the ISRs (docs/design/replication.md).
 extension ReplicaManager {
-    /// Includes the partition in the next check if its leader is measuring a latency. Call this method after each event
-    /// that can start a replica's round: an append, the leader's own acknowledgement, and a follower's fetch.
+    /// Includes the partition in the next check for slow replicas, if its leader is timing a replica's acknowledgement.
+    /// Call this method after each event that can start such a measurement: an append, the leader's own
+    /// acknowledgement, and a follower's fetch.
     func trackLatencies(of partition: Partition) {
         guard !partition.isMeasured, partition.leader?.isMeasuringLatencies == true,
             context.node.slowReplicas.threshold != nil
@@ -18,7 +20,8 @@ extension ReplicaManager {
     }
 
     /// Passes the latencies of this shard's partitions to the detector, and removes the slow replicas from the ISRs.
-    /// Called once a second on every shard. The call on the first shard also ends the detector's interval.
+    /// Called once a second on every shard. The call on the first shard also makes the detector evaluate the
+    /// measurements of the past interval.
     package func checkSlowReplicas() {
         let (monitor, now) = (context.node.slowReplicas, context.loop.now)
         guard let threshold = monitor.threshold else { return }
@@ -71,8 +74,8 @@ extension ReplicaManager {
         return found.sorted { $0.partition.name < $1.partition.name }
     }
 
-    /// Takes the measurements of the partitions in `measuredPartitions`, and updates the baselines of their followers.
-    /// Returns the partitions in which a replica's latency reaches `latencyMin`, sorted by name.
+    /// Collects the replica latencies of the partitions in `measuredPartitions`, and updates the baseline latency of
+    /// each follower. Returns the partitions in which a replica's latency is at least `latencyMin`, sorted by name.
     private func takeMeasurements(atLeast latencyMin: Duration, now: Instant)
         -> [(partition: Partition, latencies: [ReplicaLatency])]
     {
@@ -83,7 +86,8 @@ extension ReplicaManager {
         for partition in tracked {
             partition.isMeasured = false
             guard let latencies = partition.leader?.takeLatencies(now: now) else { continue }
-            // A replica that hangs causes no further event, so keep the partition while a measurement is unfinished.
+            // Keep tracking the partition while a measurement is unfinished, because a hung replica causes no event
+            // that would add the partition again.
             trackLatencies(of: partition)
             for reading in latencies where reading.isCurrent && reading.replica != context.nodeID {
                 let total = totals[reading.replica] ?? (.zero, 0)
@@ -113,14 +117,15 @@ extension ReplicaManager {
         context.node.slowReplicas.record { detector in
             detector.record(samples, isSynced: partition.settings.flushBeforeAck)
             guard let own = context.location(of: context.nodeID, in: state) else { return }
-            // The leader's own acknowledgements use no network link, so they measure the leader's syncs.
+            // The leader's own latency involves no network, so it measures the syncs of the leader's disk.
             detector.slowSyncReported(at: own, path: partition.directory.path)
         }
     }
 
-    /// Returns the partition's replicas that are in a slow location. A replica that a reassignment is waiting for does
-    /// not count, because the reassignment completes only when that replica is in the ISR. This broker does not count
-    /// if the load of its leaderships has made it slow, because the next leader would become slow too.
+    /// Returns the partition's replicas that are on a slow disk or behind a slow link, with two exceptions. A replica
+    /// that a reassignment is waiting for is omitted, because the reassignment completes only when that replica is in
+    /// the ISR. This broker is omitted if the load of its leaderships has made it slow, because the next leader would
+    /// become slow too.
     private func slowReplicas(of partition: Partition, among slow: [SlowReplica]) -> [BrokerID] {
         guard let state = context.image.partition(partition.key) else { return [] }
         let isShrinking = state.removingReplicas.count > state.addingReplicas.count
@@ -138,7 +143,8 @@ extension ReplicaManager {
 }
 
 extension ShardContext {
-    /// Returns the location of a partition's replica, or nil if its broker is fenced.
+    /// Returns the broker, the broker epoch and the log directory of a partition's replica, or nil if that broker is
+    /// fenced.
     func location(of replica: BrokerID, in state: PartitionImage) -> ReplicaLocation? {
         guard let broker = image.broker(replica), !broker.isFenced,
             let directory = state.directory(on: replica)

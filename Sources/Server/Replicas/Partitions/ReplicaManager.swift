@@ -10,20 +10,23 @@ internal import Telemetry
 
 /// The replicas that one event loop owns, and the state that their reads and writes share.
 ///
-/// Components that build on the replicas hold the manager strongly. The manager reaches them only through its
-/// listeners, which are unowned (docs/design/requests.md): the owner of the manager sets them and keeps them alive.
+/// Components that build on the replicas hold the manager strongly. The manager calls these components only through its
+/// listener properties, which are unowned references (docs/design/requests.md). The owner of the manager sets the
+/// listeners and keeps them alive.
 package final class ReplicaManager {
     package let context: ShardContext
     let groupCommit: GroupCommit
     package var partitions: [PartitionKey: Partition] = [:]
-    /// The states of all topics that are mirrored or have failed over, from which a new replica takes its state.
+    /// The cluster mirror state of each topic that is mirrored or has failed over. A new replica takes its initial
+    /// mirror state from this table.
     package var mirroredTopics: [TopicID: MirroredTopicState] = [:]
     package let storage: BrokerStorage
     /// The number of searches by timestamp that are waiting for a background thread.
     var backgroundSearches = 0
-    /// The number of replacement logs that the `ReplicaRebuilder`s of this shard are building.
+    /// The number of logs on this shard that are currently being rebuilt from their leaders.
     var rebuildAttempts = 0
-    /// Receives each decision about a removal of records. The simulator checks the evidence of these decisions.
+    /// A hook that is called whenever a replica decides whether to remove records. The simulator uses the hook to check
+    /// that each removal is justified.
     package var removalObserver:
         ((PartitionKey, Range<Offset>, RemovalReason, RemovalPolicy.Decision) -> Void)?
     var appendWorkBudget = AppendWorkBudget()
@@ -148,7 +151,8 @@ package final class ReplicaManager {
             failDirectory(partition.directory, error, partition.name)
             return
         }
-        // Free no reserve for an append that was rejected in advance, because that append has not tried to write.
+        // Do not release reserved disk space if the append was rejected because the directory was already known to be
+        // full. Such an append has not tried to write.
         guard error != partition.directory.noSpace,
             partition.directory.ranOutOfSpace(for: partition.reservePurpose, log: context.node.log)
         else { return }
@@ -167,7 +171,7 @@ package final class ReplicaManager {
             notifying: LoopBound(maintenance, on: context.loop))
     }
 
-    /// Schedules the sync that makes the renaming of a log durable.
+    /// Schedules an fsync of the log directory, which makes the renaming of a partition's directory durable.
     package func scheduleSync(of directory: LogDirectoryHandle) {
         directory.scheduleDirectorySync(
             context.node, notifying: LoopBound(maintenance, on: context.loop))

@@ -48,9 +48,10 @@ package final class ReplicaReader {
     /// The purpose of a fetch, which determines the optional fields of the request.
     package enum Purpose {
         case records
-        /// The leader checks whether the local log, which ends with this leader epoch, has diverged (KIP-595).
+        /// The fetch makes the leader check whether the local log has diverged (KIP-595). `lastEpoch` is the last
+        /// leader epoch of the local log.
         case comparison(lastEpoch: LeaderEpoch)
-        /// The records are for a replacement of the local log.
+        /// The fetch reads records in order to rebuild the local log from the leader.
         case replacement(LogCopyField)
     }
 

@@ -7,13 +7,15 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The driver of a follower's `LogRebuild` in one leader epoch (decision 0507). Confined to the partition's event loop.
+/// The driver that rebuilds a follower's log from the leader during one leader epoch, using the state machine
+/// `LogRebuild` (decision 0507). Confined to the partition's event loop.
 ///
-/// Each attempt builds a `FutureReplica` beside the replica's log. This class reads the leader section for that future
-/// replica, which then copies the local section and swaps the logs. A failure discards only the future log.
+/// Each attempt builds a `FutureReplica` beside the replica's log. This class fetches the first part of the future log,
+/// called the leader section, from the leader. The future replica then copies the remaining records from the local log,
+/// and swaps the logs. A failure discards only the future log.
 final class ReplicaRebuilder {
-    /// The limit on the replacements that one event loop builds at a time. Each replacement needs a connection, a
-    /// response buffer and disk space. The other replicas wait.
+    /// The maximum number of logs that one event loop rebuilds at a time. Each rebuild needs a connection, a response
+    /// buffer and disk space. The other replicas wait.
     static let concurrentAttemptsMax = 4
     private static let pollInterval = Duration.milliseconds(50)
     private static let pollIntervalWithObstacle = Duration.seconds(1)
@@ -22,13 +24,16 @@ final class ReplicaRebuilder {
     private unowned let partition: Partition
     private let leadership: PartitionLeadership
     private var state: LogRebuild
-    /// The client for the leader during an attempt, and nil between attempts.
+    /// The client that fetches from the leader while a rebuild attempt is running, or nil between attempts.
     private var reader: ReplicaReader?
-    /// True if the fetcher has left the partition out of its requests, and waits for a notification.
+    /// True if the replica fetcher omits this partition from its Fetch requests until this rebuilder lets it resume.
     private var isFetchDelayed = false
     private var context: ShardContext { partition.context }
 
-    /// - Parameter isOutsideISR: See `LogRebuild.init`.
+    /// Creates the rebuilder for the partition's current leader epoch.
+    ///
+    /// - Parameter isOutsideISR: True if the follower is not in the ISR when the leader epoch begins. See
+    ///   `LogRebuild.init`.
     init(_ partition: Partition, isOutsideISR: Bool) {
         self.partition = partition
         leadership = PartitionLeadership(
@@ -40,7 +45,7 @@ final class ReplicaRebuilder {
     var obstacle: LogRebuild.Obstacle? { state.obstacle }
     var leaderSectionEnd: Offset { state.replacement?.leaderSectionEnd ?? .zero }
 
-    /// Discards an incomplete replacement, and lets the follower fetch without a delay.
+    /// Stops the rebuild, discards the incomplete future log, and lets the follower resume normal fetching.
     func stop() {
         if reader != nil { partition.abandonCopyFromLeader() }
         resumeFetching()
@@ -48,9 +53,11 @@ final class ReplicaRebuilder {
 
     // MARK: Following the leader
 
-    /// Returns true if the follower may fetch now. Otherwise the fetcher receives a notification later.
+    /// Returns true if the replica fetcher may fetch this partition during the rebuild. After a result of false, the
+    /// rebuilder notifies the fetcher when it may resume.
     func admitFetch() -> Bool {
-        // Look for an obstacle first, because the follower must not wait for a replacement that cannot be built.
+        // Try to start the rebuild first, because the follower must not delay its fetches for a rebuild that cannot
+        // start.
         startAttemptIfDue()
         let assigned = partition.assigned
         let wanted = min(max(partition.settings.minInSync, 2), assigned.replicas.count)
@@ -69,7 +76,8 @@ final class ReplicaRebuilder {
         if logEnd < highWatermark { resumeFetching() }
     }
 
-    /// Records that the log is about to receive batches with offset gaps below `end`.
+    /// Records that the follower is about to append batches with offset gaps below `end`, so the rebuild must fetch the
+    /// leader's records up to `end`. Abandons the current attempt if it can no longer do so.
     func missedRecords(below end: Offset) {
         if state.replacement?.extendLeaderSection(to: end) == false {
             partition.abandonCopyFromLeader()
@@ -108,7 +116,7 @@ final class ReplicaRebuilder {
             partition.lifecycle.mayStartRebuild(isLogDamaged: cause == .damage)
             && manager.rebuildAttempts < Self.concurrentAttemptsMax
             && manager.descriptors.mayOpenFiles()
-        // A follower that has only missed a compaction joins the ISR without waiting for its turn.
+        // A follower that has only missed a compaction may join the ISR while it waits for a free rebuild slot.
         let delay = mayStart || cause == .missedCompaction ? nil : state.attemptQueued(now: now)
         state.setObstacle(findObstacle(isStarting: true) ?? delay)
         if let obstacle = state.obstacle {
@@ -122,15 +130,16 @@ final class ReplicaRebuilder {
         partition.copyFromLeader(for: self)
     }
 
-    /// Returns the condition that prevents an attempt. An attempt requires free space for twice the log's size, and
-    /// ends when less than half the log's size is free, so that producers do not find the disk full.
+    /// Returns `.noSpace` if the disk is too full for a rebuild attempt, and nil otherwise. An attempt starts only with
+    /// free space for twice the log's size. It is aborted when less than half the log's size is free, so that producers
+    /// do not find the disk full.
     private func findObstacle(isStarting: Bool) -> LogRebuild.Obstacle? {
         let size = partition.log.size
         let bytes = (isStarting ? 2 * size : size / 2) + LogDirectoryHandle.freeBytesMin
         return partition.hasFreeBytes(bytes, in: partition.rebuildDirectory) ? nil : .noSpace
     }
 
-    /// Ends the attempt and discards its replacement. The replica keeps its log.
+    /// Aborts the current rebuild attempt and discards its future log. The replica keeps its current log.
     func fail(_ obstacle: LogRebuild.Obstacle) {
         guard reader != nil else { return }
         attemptEnded(failure: obstacle)
@@ -139,7 +148,8 @@ final class ReplicaRebuilder {
         resumeFetching()
     }
 
-    /// Frees the resources of the attempt. Does nothing if the attempt has already ended.
+    /// Closes the connection of the current rebuild attempt and frees its slot. Does nothing if the attempt has already
+    /// ended.
     func attemptEnded(failure: LogRebuild.Obstacle? = nil) {
         guard let ended = reader.take() else { return }
         partition.replicaManager.rebuildAttempts -= 1
@@ -159,8 +169,8 @@ final class ReplicaRebuilder {
 
     // MARK: Reading the leader section
 
-    /// Performs the next step of the leader section, and resumes `future` afterwards. Returns false, without resuming
-    /// `future`, if the leader section is complete.
+    /// Performs the next step of copying the leader's records into the future log, and resumes `future` afterwards.
+    /// Returns false, without resuming `future`, if no more records are needed from the leader.
     func continueLeaderSection(of future: FutureReplica) -> Bool {
         if let obstacle = findObstacle(isStarting: false) {
             fail(obstacle)
@@ -185,7 +195,8 @@ final class ReplicaRebuilder {
             fetch(from: offset, .replacement(copy)) { $0.handleRecords($1, for: future) }
         case .waitForLog: future.scheduleStep(after: Self.pollInterval)
         case .releaseLeader:
-            // Ignore the result, because the leader also stops retaining its tombstones after a timeout.
+            // This fetch lets the leader remove its tombstones again. Ignore the result, because the leader also does
+            // so after a timeout.
             fetch(from: copy.end, .replacement(copy)) { _, _ in future.scheduleStep(after: .zero) }
         case .abandon: fail(.failure("the copy has made no progress for several minutes"))
         case .finish: return false
@@ -226,7 +237,8 @@ final class ReplicaRebuilder {
         }
     }
 
-    /// Ends the attempt, and truncates the log. A follower that stays out of the ISR sends no fetch that could reveal
+    /// Aborts the rebuild attempt, and truncates the current log to the point of divergence in `response`. The
+    /// rebuilder must truncate, because a follower that stays out of the ISR sends no regular fetch that could reveal
     /// the divergence.
     private func truncate(after response: ReplicaReader.Response) {
         partition.abandonCopyFromLeader()

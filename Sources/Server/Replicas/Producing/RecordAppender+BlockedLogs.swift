@@ -3,7 +3,7 @@ internal import Ports
 internal import ServerCore
 
 extension RecordAppender {
-    /// The interval at which a held batch checks whether its partition accepts appends again.
+    /// The interval at which a delayed batch checks whether its partition's log accepts appends again.
     private static let blockedLogPollInterval = Duration.milliseconds(2)
 
     /// Returns true if the records must wait because the leader's log is briefly blocked, for example at the end of a

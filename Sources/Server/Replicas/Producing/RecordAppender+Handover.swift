@@ -2,8 +2,8 @@ internal import Model
 internal import Ports
 internal import ServerCore
 
-/// The handover of leadership before a controlled shutdown. A successor that lacks a record which was acknowledged with
-/// `acks=1` would lose that record, as in Kafka. The leader therefore lets its followers catch up first.
+/// Lets the followers catch up before a controlled shutdown transfers the leaderships. Otherwise the new leader could
+/// lack records that were acknowledged with `acks=1`, and these records would be lost, as in Kafka.
 extension RecordAppender {
     /// The longest time for which a slow follower can delay the shutdown, or an `acks=1` response during the shutdown.
     static let handoverWaitMax = Duration.milliseconds(500)

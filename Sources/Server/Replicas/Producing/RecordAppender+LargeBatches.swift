@@ -81,7 +81,7 @@ extension RecordAppender {
         }
     }
 
-    /// Appends the batch for which the partition's queue has waited, and then the queued batches.
+    /// Appends the batch that has been blocking the partition's append queue, and then the batches queued behind it.
     func resumeAppends(with part: PartitionProduceRequest, of batch: ShardProduceRequest) {
         guard !context.isClosed else { return }
         validationQueue.setValidating(false, part.key)

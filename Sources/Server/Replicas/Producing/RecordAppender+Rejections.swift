@@ -29,7 +29,8 @@ extension RecordAppender {
         for peer in peers {
             peer.runCoalesced { appender in
                 for rejected in batches {
-                    // A later batch receives this error when the topic exists, so do not report an unknown topic.
+                    // Record NOT_LEADER_OR_FOLLOWER and not an unknown topic, because a later batch receives this error
+                    // only once the topic exists.
                     _ = appender.replicaManager.retriableErrors.recordRejection(
                         of: rejected.batch, rejected.key, for: .notLeaderOrFollower, logEnd: .zero,
                         now: appender.context.loop.now)

@@ -8,7 +8,7 @@ package final class RecordAppender {
     let replicaManager: ReplicaManager
     package let context: ShardContext
     var validationQueue = OffloadedValidationQueue()
-    /// True from the start of a controlled shutdown.
+    /// True once a controlled shutdown has begun. `acks=1` responses then wait until their records are committed.
     var isHandingOver = false
     /// The record appenders of all shards, including this one, by shard index. Set before the loops serve requests.
     package var peers: [LoopBound<RecordAppender>] = []
@@ -80,7 +80,7 @@ package final class RecordAppender {
         }
     }
 
-    /// Ends the wait of responses whose records are not committed in time.
+    /// Sets the timeout for delayed Produce responses, in case their records are not committed in time.
     private func limitWait(
         of waiters: [DelayedProduce], on partitions: [Partition], for batch: ShardProduceRequest
     ) {

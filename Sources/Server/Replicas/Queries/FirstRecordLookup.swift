@@ -27,7 +27,7 @@ package enum FirstRecord: Equatable, Sendable {
 
 /// The lookup of record timestamps by offset, from which a group coordinator computes consumer lag in seconds.
 ///
-/// Kafka's protocol has no such request, so the lookup travels in a tagged field of a ListOffsets partition
+/// Kafka's protocol has no such request, so the lookup is sent in a tagged field of a ListOffsets partition
 /// (docs/design/requests.md). The field holds 64-bit offsets in the request, and one 64-bit timestamp for each of them
 /// in the response.
 package enum FirstRecordLookup {

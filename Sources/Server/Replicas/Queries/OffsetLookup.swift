@@ -178,7 +178,8 @@ package enum OffsetLookup {
             lookupResult.error = replicaManager.missingPartitionResult(of: key).error
             return lookupResult
         }
-        // A follower serves the Fetch requests of a leader that repairs its log, but not that leader's ListOffsets.
+        // A follower accepts Fetch requests from a leader that is repairing its log, but rejects ListOffsets requests
+        // from that leader.
         let rejection = partition.validateEpochAndRole(
             currentLeaderEpoch: lookup.currentLeaderEpoch,
             to: lookup.reader.isFollower ? nil : lookup.reader)

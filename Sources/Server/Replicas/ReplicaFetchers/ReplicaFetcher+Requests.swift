@@ -24,8 +24,8 @@ extension ReplicaFetcher {
             Int32(clamping: node.memory.replicaFetchBytes / fetcherCount))
     }
 
-    /// The slow disk report for the leader, or nil if the disk is healthy. A sync counts as slow if it takes at least
-    /// half of `replica.slow.threshold.ms`.
+    /// The report with which this follower informs the leader of its slow disk, or nil if the disk is healthy. A sync
+    /// counts as slow if it takes at least half of `replica.slow.threshold.ms`.
     private var slowDiskReport: SlowDiskReport? {
         let monitor = context.node.slowReplicas
         guard let threshold = monitor.threshold else { return nil }
@@ -43,8 +43,8 @@ extension ReplicaFetcher {
             confirmation: own.map { .init(latency: $0.latency, reference: $0.reference) })
     }
 
-    /// The reference latency report for the leader. The value is nil unless this broker has found that the leader's
-    /// broker is a slow follower in other partitions.
+    /// The latency of healthy replicas, which this follower reports to the leader for comparison. The value is nil
+    /// unless this broker has found the leader's broker to be a slow follower in other partitions.
     private var referenceLatencyReport: ReferenceLatencyReport? {
         let slow = context.node.slowReplicas.current.first { $0.location.broker == leader }
         return slow.map { ReferenceLatencyReport(latency: $0.reference) }

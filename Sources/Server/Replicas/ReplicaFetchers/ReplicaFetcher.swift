@@ -47,9 +47,9 @@ final class ReplicaFetcher {
     var unappliedOffsets: [PartitionKey: FetchResponse.PartitionData] = [:]
     /// The number of partitions waiting for a sync. No request is sent until they are durable.
     var syncing = 0
-    /// The time of the response whose records are being synced.
+    /// The time at which the Fetch response whose records are being synced was received, or nil if no sync is pending.
     var syncStart: Instant?
-    /// The time that the records of the latest response took to become durable.
+    /// The time that the follower needed to sync the records of the latest Fetch response.
     private(set) var lastSyncLatency = Duration.zero
     var failures = 0
     private var isFetchScheduled = false
@@ -171,8 +171,8 @@ final class ReplicaFetcher {
     }
 
     /// Reports a stalled log directory to the leader by sending one Fetch request although syncs are pending. The
-    /// request repeats offsets that are already durable and uses the full-disk signal (docs/design/replication.md), so
-    /// the leader removes the lagging replicas from the ISR at once.
+    /// request repeats offsets that are already durable and has a `MaxBytes` of 1, like the request of a follower with
+    /// a full disk (docs/design/replication.md), so the leader removes the lagging replicas from the ISR at once.
     func reportStall() {
         isStallReportDue = true
         scheduleFetch()

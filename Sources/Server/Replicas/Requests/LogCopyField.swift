@@ -2,10 +2,12 @@ internal import Bytes
 internal import Model
 internal import Wire
 
-/// The tagged field of a partition in a Fetch request, with which a follower marks the reads for a replacement of its
-/// log (decision 0350). The leader retains its tombstones and transaction markers until the fetch offset reaches `end`.
-/// The leader also returns uncommitted records below `end`, because the follower may have to replace damaged records
-/// that the leader cannot commit without that follower. Apache Kafka ignores the field.
+/// A tagged field of a partition in a Fetch request, which shows that the follower is rebuilding its log from the
+/// leader (decision 0350). Apache Kafka ignores the field.
+///
+/// The leader retains its tombstones and transaction markers until the fetch offset reaches `end`. The leader also
+/// returns uncommitted records below `end`, because the follower may have to replace damaged records that the leader
+/// cannot commit without that follower.
 package struct LogCopyField: Sendable {
     /// The tagged field contains the follower's broker ID as an int32, and `end` as an int64.
     static let tag: UInt32 = 0x4d56

@@ -16,7 +16,8 @@ package struct OffloadedValidationQueue {
         /// The queued appends in order. Entries before `head` have been removed.
         var entries: [Entry?] = []
         var head = 0
-        /// True while the batch that precedes the entries waits for its validation or for a blocked log.
+        /// True while the batch ahead of the queued entries is being validated, or waits for its log to accept appends
+        /// again.
         var isValidating = false
     }
 

@@ -5,8 +5,8 @@ package import ServerCore
 package import Wire
 
 /// A follower's report of the latency of healthy replicas, sent as a tagged field of the Fetch request
-/// (docs/design/replication.md). A follower sends the report only to a broker that it has found to be slow in the
-/// partitions that the follower leads. Apache Kafka ignores the field.
+/// (docs/design/replication.md). A broker sends the report only to a leader that it has found to be a slow follower of
+/// its own partitions. Apache Kafka ignores the field.
 package struct ReferenceLatencyReport {
     /// The tagged field contains the latency in milliseconds as an int32.
     static let tag: UInt32 = 0x4d55
@@ -31,7 +31,7 @@ package struct ReferenceLatencyReport {
         return RawTaggedField(tag: Self.tag, data: writer.finish())
     }
 
-    /// Passes the report to the leader's detector.
+    /// Passes the report to the leader's `SlowReplicaDetector`.
     package func deliver(to context: ShardContext) {
         context.node.slowReplicas.record { $0.referenceReported(latency, for: context.nodeID) }
     }

@@ -23,7 +23,9 @@ package struct UnknownTopicBatch: Sendable {
     let key: RetriableErrorTracker.Key
     let batch: RetriableErrorTracker.Batch
 
-    /// - Parameter id: the topic ID of the request, or nil if the request identifies the topic by `name`.
+    /// Describes the rejected batch with `header`.
+    ///
+    /// - Parameter id: The topic ID of the request, or nil if the request identifies the topic by `name`.
     package init(id: TopicID?, name: Identifier, partition: Int32, header: RecordBatchHeader) {
         key = RetriableErrorTracker.Key(
             topic: id.map { .id($0) } ?? .nameHash(name.hashValue), partition: partition,

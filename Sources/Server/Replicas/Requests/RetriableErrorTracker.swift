@@ -32,7 +32,7 @@ struct RetriableErrorTracker {
         let producer: ProducerID
     }
 
-    /// The position of a batch in the order of its producer.
+    /// The producer epoch and the sequence numbers of a batch.
     struct Batch: Sendable {
         let producerEpoch: Int16
         let baseSequence: Int32
@@ -44,15 +44,17 @@ struct RetriableErrorTracker {
         let reason: ErrorCode
         /// The end offset of the local log when the broker rejected a batch for `reason`.
         let logEnd: Offset
-        /// The last rejected batch, which is the batch that failed for `reason` or a batch in flight behind it.
+        /// The producer's last rejected batch. This is either the batch that failed with `reason`, or a later batch
+        /// that was already in flight.
         var batch: Batch
         var expiry: Instant
     }
 
-    /// The time for which a rejection affects the next batch. librdkafka's requests time out after this time.
+    /// How long the tracker remembers a rejected batch. The value is librdkafka's request timeout.
     static let lifetime = Duration.seconds(60)
-    /// The number of entries in each of the two generations. An entry therefore survives at least this many other
-    /// rejections. The tracker treats a producer whose entry was dropped as if no batch had been rejected.
+    /// The maximum number of entries in each of the tracker's two tables, one for newer and one for older entries. An
+    /// entry therefore survives at least this many other rejections. The tracker treats a producer whose entry was
+    /// dropped as if no batch had been rejected.
     static let limit = 10_000
 
     private var current: [Key: Rejection] = [:]
@@ -86,8 +88,9 @@ struct RetriableErrorTracker {
     /// Returns true if `batch` directly follows a rejected batch that no leader has appended since. The leader calls
     /// this method if the log does not know the producer.
     ///
-    /// - Parameter epochStart: the offset at which this broker's leadership began. If the log has grown to that offset
-    ///   after the rejection, another leader may have appended the rejected batch, whose state may have expired since.
+    /// - Parameter epochStart: the offset at which this broker's leadership began. If the log ended below that offset
+    ///   at the time of the rejection, another leader may have appended the rejected batch, and the producer's state
+    ///   may have expired since.
     func followsMissingBatch(_ batch: Batch, _ key: Key, epochStart: Offset, now: Instant) -> Bool {
         rejection(before: batch, key, now: now).map { $0.logEnd >= epochStart } ?? false
     }

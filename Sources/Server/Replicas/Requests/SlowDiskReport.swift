@@ -60,8 +60,8 @@ package struct SlowDiskReport: Equatable {
         return RawTaggedField(tag: Self.tag, data: writer.finish())
     }
 
-    /// Passes the report to the leader's detector. Only registered directories are accepted, which bounds the
-    /// detector's tables.
+    /// Passes the report to the leader's `SlowReplicaDetector`. The report is ignored unless the follower has
+    /// registered the directory, which bounds the detector's memory.
     package func deliver(from follower: BrokerID, epoch: BrokerEpoch, to context: ShardContext) {
         guard let broker = context.image.broker(follower), broker.epoch == epoch,
             directory == .migrating || broker.directories.contains(directory)

@@ -219,7 +219,8 @@ struct FetchSessionCache {
         return session
     }
 
-    /// Returns the sessions and partitions of the followers, or of all other clients.
+    /// Returns the numbers of sessions and cached partitions of the followers if `ofFollowers` is true, and of all
+    /// other clients otherwise.
     func usage(ofFollowers: Bool) -> FetchSessionBudget.Usage {
         sessions.values.reduce(into: FetchSessionBudget.Usage()) { usage, session in
             guard session.isFollower == ofFollowers else { return }
@@ -228,7 +229,8 @@ struct FetchSessionCache {
         }
     }
 
-    /// Removes the sessions of the followers, or of all other clients, that have been unused for `evictionAge`.
+    /// Removes the sessions that have been unused for `evictionAge`. This affects the followers' sessions if
+    /// `ofFollowers` is true, and the sessions of all other clients otherwise.
     mutating func evictUnused(ofFollowers: Bool, now: Instant) {
         let unused = sessions.values.filter {
             $0.isFollower == ofFollowers && now - $0.lastUsed > Self.evictionAge

@@ -2,11 +2,11 @@ private import Synchronization
 
 /// The node-wide count of fetch sessions and their partitions (decision 0081). Thread-safe.
 ///
-/// Followers with a current broker epoch have their own account, so followers and consumers cannot take each other's
+/// Followers with a current broker epoch are counted separately, so followers and consumers cannot take each other's
 /// sessions. Each event loop reports its own usage. Loops that open sessions at the same time can exceed a limit by one
 /// request each.
 package final class FetchSessionBudget: Sendable {
-    /// The sessions of one kind of client.
+    /// The numbers of fetch sessions and cached partitions of either the followers or the consumers.
     struct Usage: Equatable, Sendable {
         var sessions = 0
         var partitions = 0
@@ -18,12 +18,12 @@ package final class FetchSessionBudget: Sendable {
         usageByShard = Mutex(Array(repeating: (Usage(), Usage()), count: shardCount))
     }
 
-    /// Replaces the usage of one shard.
+    /// Stores the current numbers of fetch sessions and cached partitions of one shard.
     func report(consumers: Usage, followers: Usage, ofShard index: Int) {
         usageByShard.withLock { $0[index] = (consumers, followers) }
     }
 
-    /// Returns the usage of all shards by followers, or by all other clients.
+    /// Returns the node-wide usage of the followers if `ofFollowers` is true, and of all other clients otherwise.
     func total(ofFollowers: Bool) -> Usage {
         usageByShard.withLock { all in
             all.reduce(into: Usage()) { total, shard in

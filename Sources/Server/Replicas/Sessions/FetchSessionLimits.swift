@@ -11,11 +11,12 @@ enum FetchSessionLimits {
     /// The maximum number of partitions in a consumer's session that are unknown to the broker. They may be new or
     /// deleted.
     static let unknownPartitionsMax = 1_000
-    /// The maximum total number of partitions in the fetch sessions of a broker's consumers.
-    /// Followers may use the remainder up to twice this number.
+    /// The maximum total number of partitions in the fetch sessions of a broker's consumers. The sessions of consumers
+    /// and followers together may have twice this number.
     static let partitionsMax = 500_000
-    /// The number of followers' sessions for each log directory of each registered broker. A follower has a session for
-    /// each of its event loops and log directories, at most 32 loops, and leaves its sessions behind when it restarts.
+    /// The number of fetch session slots for followers, per log directory of each registered broker. A follower has one
+    /// session for each pair of event loop and log directory, and has at most 32 loops. The value is twice that number,
+    /// because a restarted follower leaves its old sessions behind.
     static let followerSlotsPerDirectory = 64
     /// The length of the longest valid topic name.
     static let nameBytesMax = 249
@@ -28,7 +29,7 @@ extension FetchSessionManager {
         return context.image.broker(id)?.epoch == epoch
     }
 
-    /// Returns true if the node can open another session for a follower, or for another client.
+    /// Returns true if the node can open another fetch session. Followers and other clients have separate limits.
     func hasFreeSlot(forFollower isFollower: Bool) -> Bool {
         let slots =
             isFollower
@@ -38,8 +39,9 @@ extension FetchSessionManager {
         return budget.total(ofFollowers: isFollower).sessions < slots
     }
 
-    /// Evicts this loop's unused sessions of each kind for which the node has no free slot. Every loop calls this
-    /// periodically, because the client that needs a slot may be connected to another loop.
+    /// Evicts this loop's unused fetch sessions if the node has no free session slot, separately for followers and
+    /// other clients. Every loop calls this method periodically, because the client that needs a slot may be connected
+    /// to another loop.
     package func evictUnusedSessions() {
         for isFollower in [false, true]
         where sessions.count > 0 && !hasFreeSlot(forFollower: isFollower) {

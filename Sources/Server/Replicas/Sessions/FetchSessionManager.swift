@@ -12,7 +12,7 @@ package final class FetchSessionManager: SessionWatchListener {
     var sessions: FetchSessionCache
     /// The session managers of all shards by shard index, including this one. Set before the loops serve requests.
     package var peers: [LoopBound<FetchSessionManager>] = []
-    /// The count of the sessions of all shards. Set together with `peers`.
+    /// The node-wide count of fetch sessions, which all shards share. Set together with `peers`.
     package var budget: FetchSessionBudget
 
     package init(_ replicaManager: ReplicaManager) {
@@ -199,7 +199,7 @@ package final class FetchSessionManager: SessionWatchListener {
         partition.fetchWatches.add(watch)
     }
 
-    /// Publishes this loop's sessions to the metrics and to the node's `FetchSessionBudget`.
+    /// Publishes the number of this loop's fetch sessions to the metrics and to the node's `FetchSessionBudget`.
     func publishUsage() {
         budget.report(
             consumers: sessions.usage(ofFollowers: false),

@@ -107,7 +107,7 @@ extension AuthorizationGate {
         .createTopics: .checking(CreateTopicsRequest.self) { request, _, access in
             guard !access.isAllowed(.create) else { return .allowed }
             let denied = request.topics.extractDenied {
-                // Only a user who may create every topic can choose a topic's ID.
+                // A request that specifies the topic's ID requires CREATE on the cluster, and not only on the topic.
                 $0.attachment == nil && access.authorize(.create, .topic, $0.name)
             }
             return .partiallyDenied { response in

@@ -63,7 +63,7 @@ extension AuthorizationGate {
             AlterPartitionReassignmentsRequest.self, .alter, \.errorCode, \.errorMessage),
         .listPartitionReassignments: .cluster(
             ListPartitionReassignmentsRequest.self, .describe, \.errorCode, \.errorMessage),
-        // A broker that requests a controller's observations needs only ClusterAction, like its other requests.
+        // A broker that requests a controller's health data needs only ClusterAction, as for its other requests.
         .describeQuorum: .checking(DescribeQuorumRequest.self) { request, _, access in
             let isRelayed = request.unknownTaggedFields.contains { $0.tag == NodeObservations.tag }
             guard !access.authorize(isRelayed ? .clusterAction : .describe) else { return .allowed }

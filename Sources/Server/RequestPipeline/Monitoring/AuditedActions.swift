@@ -15,7 +15,7 @@ package enum AuditedActions {
 
     package static func covers(_ api: ApiKey) -> Bool { table[api] != nil }
 
-    /// Returns one text for each action in a request. A dry run has no actions.
+    /// Returns the audit log's description of each action in a request. A dry run has no actions.
     package static func describe(_ header: RequestHeader, body: SharedBytes) -> [String] {
         do throws(DecodeError) {
             return try table[header.apiKey]?(body, header.requestApiVersion) ?? []
@@ -210,7 +210,8 @@ package enum AuditedActions {
         return setting?.isSensitive == false
     }
 
-    /// Returns the action of the command that undeletes or purges a deleted topic, if the request has such a command.
+    /// Returns the audit log's description of a command that undeletes or purges a deleted topic. The list is empty if
+    /// the request has no such command.
     private static func deletedTopicActions(in request: DeleteTopicsRequest) -> [String] {
         do throws(DecodeError) {
             guard let command = try DeletedTopicsCommand(in: request.unknownTaggedFields) else {
@@ -230,7 +231,8 @@ package enum AuditedActions {
         }
     }
 
-    /// Returns the action of the command that changes a cluster mirror, if the request has such a command.
+    /// Returns the audit log's description of a command that changes a cluster mirror. The list is empty if the request
+    /// has no such command.
     private static func mirrorActions(in request: DescribeClusterRequest) -> [String] {
         let command: ClusterMirrorCommand?
         do throws(DecodeError) {
@@ -251,7 +253,7 @@ package enum AuditedActions {
         case .stop: verb = "stop"
         case .switchOver: verb = "switch"
         }
-        // The text omits the values of the properties, because they include the credentials for the source.
+        // Log only the names of the properties, because their values include the credentials for the source cluster.
         let lists = [
             ("topics", command.topics), ("excluded topics", command.excludedTopics),
             ("properties", command.properties.map(\.name)),
@@ -260,7 +262,8 @@ package enum AuditedActions {
         return ["\(verb) mirror \(command.mirrorName)" + details.joined()]
     }
 
-    /// Adds the error of a command for a deleted topic or for a cluster mirror. That error is in a tagged field.
+    /// Adds the error of a command for a deleted topic or for a cluster mirror to `errors`. The response carries that
+    /// error in a tagged field, and not in a standard error field.
     static func collectCommandError(
         of response: some ResponseMessage, into errors: inout ResponseErrors
     ) {

@@ -21,7 +21,7 @@ package struct RepeatedFailureDetector {
         }
     }
 
-    /// The history of a failure that should be logged now.
+    /// The count and the duration of a recurring failure that should be logged now.
     package struct Report: Equatable {
         /// The number of requests that have failed since the failure began.
         package let count: Int
@@ -31,7 +31,7 @@ package struct RepeatedFailureDetector {
     /// A failure has ended if it does not recur within this time, which exceeds the default request timeout of clients.
     package static let gapMax = Duration.seconds(40)
     package static let reportInterval = Duration.seconds(60)
-    /// The minimum number of failed requests in a report.
+    /// The minimum number of failed requests before a failure is reported.
     package static let countMin = 3
     /// The maximum number of tracked failures. Further failures are ignored until a tracked failure has ended.
     package static let trackedMax = 256

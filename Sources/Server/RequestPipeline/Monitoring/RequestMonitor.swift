@@ -9,7 +9,7 @@ internal import Telemetry
 internal import Wire
 
 /// The observer of the responses that one shard sends to its clients. It logs recurring request failures, reports
-/// failed requests and blocked clients to the health model, and writes the audit log. Any event loop may call its
+/// failed requests and blocked clients to the health checks, and writes the audit log. Any event loop may call its
 /// methods.
 package final class RequestMonitor: Sendable {
     /// The properties of a request that the monitor logs.
@@ -24,15 +24,16 @@ package final class RequestMonitor: Sendable {
 
     /// The time for which an error must recur before the monitor logs it.
     static let errorDurationMin = Duration.seconds(10)
-    /// The time for which a consumer must wait at one offset before the monitor logs the wait.
+    /// How long a consumer must be blocked at one offset, although the log has later records, before the monitor logs
+    /// it.
     static let waitDurationMin = Duration.seconds(30)
 
-    /// The APIs without which a producer or a consumer cannot work, besides `coordinatorAPIs`.
+    /// The APIs that producers and consumers depend on, in addition to those in `coordinatorAPIs`.
     private static let applicationAPIs: Set<ApiKey> = [
         .produce, .fetch, .metadata, .findCoordinator, .heartbeat, .shareFetch, .shareAcknowledge,
     ]
 
-    /// The errors that the health model counts as an unavailable coordinator.
+    /// The error codes that the health checks count as an unavailable coordinator.
     private static let coordinatorErrors: Set<ErrorCode> = [
         .coordinatorNotAvailable, .coordinatorLoadInProgress,
     ]
@@ -75,7 +76,8 @@ package final class RequestMonitor: Sendable {
         let request = request()
         if let entry = errors.entries.first(where: { Self.isCoordinatorFailure($0.code, of: api) })
         {
-            // The cause omits the name of the group or the transaction, which not every user may describe.
+            // Omit the group ID and the transactional ID, because not every user who reads the health report may
+            // describe them.
             health.withRequestFailures {
                 $0.recordCoordinatorFailure(
                     cause: "\(api) fails with \(entry.code.name)", at: loop.clock)
@@ -94,7 +96,8 @@ package final class RequestMonitor: Sendable {
         }
     }
 
-    /// Returns the failure that a response with errors represents, or nil if the health model exempts these errors.
+    /// Converts the errors of a response into a failure for the health checks. Returns nil if the health checks ignore
+    /// these errors.
     private static func failure(of request: Request, _ errors: ResponseErrors) -> Failure? {
         let api = request.header.apiKey
         let entry =
@@ -104,13 +107,15 @@ package final class RequestMonitor: Sendable {
         guard let entry, let origin = entry.code.failureOrigin,
             affectsApplications || origin != .client
         else { return nil }
-        // The message of a coordinator can name a group or a transaction, which not every user may describe.
+        // Omit a coordinator's error message, because it can name a group or a transaction that not every user may
+        // describe.
         let message = coordinatorAPIs.contains(api) || api == .findCoordinator ? nil : entry.message
         let detail = (message ?? usualCause(of: entry.code)).map { " (\($0))" } ?? ""
         var failure = Failure(.api, "\(api)", origin: origin, cause: entry.code.name + detail)
         failure.host = PeerAddress.host(of: request.peer)
         failure.affectsApplications = affectsApplications
-        // Working clients rarely request metadata, so a single failing client sends most of these requests.
+        // Record the listener, so that Metadata failures do not count as an outage while that listener serves other
+        // clients. Healthy clients rarely request metadata, so a single failing client can send most of these requests.
         if api == .metadata { failure.listener = request.listener }
         return failure
     }
@@ -136,7 +141,7 @@ package final class RequestMonitor: Sendable {
             return record(
                 key, of: request, durationMin: Self.waitDurationMin, event: event, cause: cause)
         }
-        // The finding omits the user and the client ID, because describing quotas needs another permission.
+        // The health report omits the user and the client ID, because describing quotas needs another permission.
         health.withRequestFailures {
             $0.recordThrottle(of: length, cause: "the client has exceeded \(quota)", at: loop.clock)
         }
@@ -191,7 +196,8 @@ package final class RequestMonitor: Sendable {
         return listed.joined(separator: ", ") + (omitted > 0 ? " and \(omitted) more" : "")
     }
 
-    /// Returns the cause of an error whose response has no message, or nil if the error's name states the cause.
+    /// Returns the usual cause of an error, for a response without an error message. Returns nil if the error's name
+    /// already states the cause.
     private static func usualCause(of error: ErrorCode) -> String? {
         switch error {
         case .kafkaStorageError:

@@ -8,21 +8,23 @@ internal import Synchronization
 /// readable.
 ///
 /// The reserve consists of `stepCount` equal *steps*. When an essential write runs out of space, the file shrinks by
-/// one step. Each `Purpose` must leave a part of the reserve to the more important purposes. All other appends on that
-/// disk are blocked until the reserve has been restored.
+/// one step. Each `Purpose` must leave a part of the reserve to the more important purposes. Appends that have no such
+/// purpose are blocked on that disk until the reserve has been restored.
 ///
 /// If the file system has a fixed number of inodes, each step also holds one inode in the form of an empty file.
 public final class DiskReserve: Sendable {
     /// The kinds of writes that may use the reserve, from the least to the most important.
     public enum Purpose: Sendable {
-        /// The state of the coordinators, such as offset commits. These writes may use half of the reserve.
+        /// Writes of coordinator state, such as offset commits. These writes may use half of the reserved space.
         case coordinatorState
-        /// The writes that make records readable or that free space. They may use three quarters of the reserve.
+        /// Writes that make existing records readable or that free disk space. These writes may use three quarters of
+        /// the reserved space.
         case recovery
-        /// The metadata log, the votes of the quorum and the startup, which may use the whole reserve.
+        /// Writes of the metadata log, of the quorum's votes and during startup. These writes may use all of the
+        /// reserved space.
         case metadata
 
-        /// The number of steps that this purpose must leave in the reserve.
+        /// How many of the reserve's equal parts (steps) writes of this kind must leave for more important writes.
         fileprivate var keptSteps: Int64 {
             switch self {
             case .coordinatorState: DiskReserve.stepCount / 2
@@ -44,12 +46,14 @@ public final class DiskReserve: Sendable {
     private let path: String
     private let reservesInodes: Bool
     private let fileSystem: any FileSystem
-    /// The number of steps that the file holds. The lock also orders the changes of the file.
+    /// The number of equal parts (steps) of the reserve that are still allocated. The lock also serializes the changes
+    /// of the reserve file.
     private let heldSteps: Mutex<Int64>
-    /// Called before space is released, to stop other writers from using it.
+    /// Called before reserved space is released, so that the owner can stop ordinary writes from using that space.
     private let releasing: @Sendable () -> Void
 
-    /// Determines the size of the reserve, and adopts the file of the previous process. Allocates nothing.
+    /// Computes the size of the disk reserve, and takes over the reserve file that the previous process has left.
+    /// Allocates no disk space.
     public init(
         in directory: String, on fileSystem: any FileSystem,
         releasing: @escaping @Sendable () -> Void
@@ -80,19 +84,20 @@ public final class DiskReserve: Sendable {
 
     private var stepSize: Int64 { size / Self.stepCount }
 
-    /// The free space that `allocate` needs.
+    /// The number of free bytes that `allocate` needs to restore the full reserve.
     public var missingBytes: Int64 { size - heldSteps.withLock { $0 } * stepSize }
 
-    /// The free inodes that `allocate` needs.
+    /// The number of free inodes that `allocate` needs to restore the full reserve.
     public var missingInodes: Int64 {
         reservesInodes ? Self.stepCount - heldSteps.withLock { $0 } : 0
     }
 
-    /// Returns the path of the empty file that holds the inode of a step. The steps are numbered from 0.
+    /// Returns the path of the empty file that reserves one inode for a part (step) of the reserve. The steps are
+    /// numbered from 0.
     private func inodePath(ofStep step: Int64) -> String { "\(path).\(step)" }
 
-    /// Returns true if writes for `purpose` may proceed. Returns false if a more important purpose has begun to use its
-    /// own part of the reserve, because the disk's free space is then kept for that more important purpose.
+    /// Returns true if writes for `purpose` may proceed on a full disk. Returns false once more important writes have
+    /// used more of the reserve than `purpose` is allowed to use, because the free space is then kept for those writes.
     public func admits(_ purpose: Purpose) -> Bool {
         heldSteps.withLock { $0 >= purpose.keptSteps }
     }
@@ -112,7 +117,8 @@ public final class DiskReserve: Sendable {
         }
     }
 
-    /// Releases one step of the reserve. Returns false if `purpose` has used its whole part. Blocks on disk I/O.
+    /// Frees one of the `stepCount` equal parts of the reserved disk space. Returns false if `purpose` has already used
+    /// its whole allowance. Blocks on disk I/O.
     @discardableResult
     public func release(for purpose: Purpose) throws(FileError) -> Bool {
         try heldSteps.withLock { steps throws(FileError) in
@@ -120,7 +126,8 @@ public final class DiskReserve: Sendable {
             releasing()
             steps -= 1
             if reservesInodes { try fileSystem.removeTree(inodePath(ofStep: steps)) }
-            // Remove the file at the last step to free its inode. An operator may already have removed the file.
+            // Remove the reserve file when its last part is released, to free its inode. An operator may already have
+            // removed the file.
             guard steps > 0, fileSystem.exists(path) else {
                 try fileSystem.removeTree(path)
                 return true
@@ -132,8 +139,8 @@ public final class DiskReserve: Sendable {
         }
     }
 
-    /// Releases steps until a quarter of the reserve's bytes and inodes is free on the disk, because opening the logs
-    /// writes files. Releases at most a quarter of the reserve. Blocks on disk I/O.
+    /// Releases reserved space until the disk has free bytes and inodes for a quarter of the reserve, because opening
+    /// the logs writes files. Releases at most a quarter of the reserve. Blocks on disk I/O.
     public func releaseForOpeningLogs() throws(FileError) {
         let (steps, directory) = (Self.stepCount / 4, PathName.parent(of: path))
         for _ in 0..<steps {
@@ -145,8 +152,8 @@ public final class DiskReserve: Sendable {
         }
     }
 
-    /// Runs a write that the node cannot do without: a write of the metadata log, or the replay of the journal. While
-    /// the write runs out of space, this method releases a step and retries.
+    /// Runs an essential write: a write of the metadata log, or the replay of the journal. Each time the write fails
+    /// because the disk is full, this method releases a part of the reserved space and retries.
     public func withFallback<Result>(_ write: () throws(LogError) -> Result) throws(LogError)
         -> Result
     {

@@ -23,7 +23,8 @@ public final class SetAsideRegistry: Sendable {
     /// The descriptions of each replica's corrupt records whose repair has failed.
     private let corrupt = Mutex<[PartitionKey: [String]]>([:])
     private let changes = Atomic<Int>(0)
-    /// The value of `changeCount` that the last complete scan of each online log directory has covered.
+    /// For each online log directory, the value of `changeCount` up to which the last complete scan of its set-aside
+    /// store has covered the scan requests.
     private let scannedChanges = Mutex<[String: Int]>([:])
     private let held = Mutex<Bool?>(nil)
 
@@ -34,16 +35,17 @@ public final class SetAsideRegistry: Sendable {
     /// False if the operator has chosen to delete records instead of setting them aside.
     public var isEnabled: Bool { retention != .zero }
 
-    /// The value of `ShardContext.isDeletionHeld` for the latest published metadata, which background threads can read.
-    /// Nil until the node has published metadata.
+    /// True if deletions on this broker are suspended after a quorum recovery, or nil until the node has published
+    /// metadata. This is a copy of `ShardContext.isDeletionHeld` that background threads can read.
     public var isDeletionHeld: Bool? {
         get { held.withLock { $0 } }
         set { held.withLock { $0 = newValue } }
     }
 
-    /// Returns true if the entry must be removed. No entry expires until the metadata shows that deletions are allowed.
+    /// Returns true if a set-aside entry has expired and must be removed. No entry expires until the metadata shows
+    /// that deletions are allowed.
     ///
-    /// - Parameter isDiskLow: True if the disk is low on space. An entry that is kept only for diagnosis then expires.
+    /// - Parameter isDiskLow: True if the disk is low on space. An entry that involves no data loss then expires early.
     public func isExpired(_ entry: SetAsideEntry, now: Timestamp, isDiskLow: Bool = false) -> Bool {
         guard isDeletionHeld == false else { return false }
         return entry.isExpired(after: retention, now: now) || isDiskLow && entry.impact == .noLoss
@@ -55,13 +57,13 @@ public final class SetAsideRegistry: Sendable {
     /// Requests a scan of the log directories, after an entry was completed or a log was renamed as a stray log.
     public func requestScan() { changes.add(1, ordering: .acquiringAndReleasing) }
 
-    /// Records that a scan of a log directory has covered all scan requests up to `changeCount`. Pass a negative value
-    /// before the first scan, and nil for a directory that is no longer scanned.
+    /// Records that a scan of a log directory's set-aside store has covered all scan requests up to `changeCount`. Pass
+    /// a negative value before the first scan, and nil for a directory that is no longer scanned.
     public func recordScan(of directory: String, upTo changeCount: Int?) {
         scannedChanges.withLock { $0[directory] = changeCount }
     }
 
-    /// The number of log directories whose entries may be incomplete, because a scan is pending.
+    /// The number of log directories whose list of set-aside entries may be incomplete, because a scan is pending.
     public var pendingScanCount: Int {
         scannedChanges.withLock { $0.values.count { $0 < changeCount } }
     }
@@ -108,12 +110,15 @@ public final class SetAsideRegistry: Sendable {
             .sorted { $0.entry.id < $1.entry.id }
     }
 
-    /// The summary for the health model (docs/design/replication.md). The summary has one line of text for each impact
-    /// that has entries: the impact, the number of entries, their bytes and a description of the oldest entries,
-    /// separated by tabs. Lines with the impacts `missing` and `corrupt` describe the records that have not been
-    /// repaired. The descriptions are separated by a comma and a space, and each description starts with its partition
-    /// and a space. A line with the impact `unconfirmed` reports that the deletion hold covers this broker. Its count
-    /// is the number of log directories whose entries may be incomplete, because a scan is pending.
+    /// A summary of the set-aside records as text, for the health checks (docs/design/replication.md).
+    ///
+    /// The summary has one line for each `SetAsideImpact` that has entries. A line has four tab-separated fields: the
+    /// impact, the number of entries, their size in bytes, and descriptions of the oldest entries. The descriptions are
+    /// separated by a comma and a space, and each description starts with its partition and a space.
+    ///
+    /// Lines labelled `missing` and `corrupt` describe the records that have not been repaired. A line labelled
+    /// `unconfirmed` reports that deletions on this broker are suspended after a quorum recovery. Its count is the
+    /// number of log directories with a pending scan.
     public var summary: String {
         // Count the pending scans first. Otherwise a concurrent scan could make an incomplete list look complete.
         let pendingScans = pendingScanCount

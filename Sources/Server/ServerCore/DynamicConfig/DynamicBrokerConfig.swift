@@ -11,7 +11,7 @@ internal import Telemetry
 /// the remaining settings itself. Safe to read from any loop, but only one change may be applied at a time.
 ///
 /// Listener, TLS and SASL configs are applied together or not at all. If they are invalid, the node logs an error and
-/// keeps the previous ones, and the other configs still apply. See docs/design/security.md.
+/// keeps the previous listener, TLS and SASL configs, and the other configs still apply. See docs/design/security.md.
 public final class DynamicBrokerConfig: Sendable {
     private struct State {
         var configs = DynamicConfigs()
@@ -191,7 +191,7 @@ public final class DynamicBrokerConfig: Sendable {
         do {
             _ = try base.applyingListenerConfigs(of: base.settings, renewedSecrets: renewed)
         } catch {
-            // The description of a problem can contain the secret.
+            // Report only the names of the settings, because the description of a problem can contain the secret.
             let names = error.problems.map(\.name).joined(separator: ", ")
             throw StartError("The new contents of a secret file are invalid for \(names).")
         }

@@ -67,7 +67,7 @@ public struct MemoryPlan: Sendable {
     /// The default size of the kernel's send and receive buffers of a connection, or nil for automatic tuning.
     public var socketBufferBytes: Int? { socketBufferBytesMax ?? (isSmall ? 64 << 10 : nil) }
 
-    /// The largest size of a socket buffer, or nil if the socket buffers are not part of this plan
+    /// The maximum size in bytes of a socket buffer, or nil if the memory limit does not restrict socket buffers
     /// (docs/design/requests.md).
     public var socketBufferBytesMax: Int? {
         isSmall && chargesSocketBuffers ? max(share(6_144, atMost: 64 << 10), 16 << 10) : nil

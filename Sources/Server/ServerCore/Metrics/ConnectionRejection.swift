@@ -21,7 +21,8 @@ public enum ConnectionRejection: String, CaseIterable, Sendable {
         }
     }
 
-    /// The remedies that the log event and the health finding show. The list is empty if the client must act.
+    /// The remedies that the server log and the health report suggest for this kind of rejected connection. The list is
+    /// empty if only the client can fix the cause.
     package var remedies: [Remedy] {
         switch self {
         case .connectionLimit, .addressLimit: [.closeUnusedConnections, .raiseConnectionLimits]

@@ -2,10 +2,12 @@ internal import Health
 internal import Model
 package import Wire
 
-/// The connections and requests of clients that one event loop has counted for one listener. The health model compares
-/// the failures with these counts. The loop reports them once a second, so that a request needs no lock.
+/// The counts of client connections and requests for one listener on one event loop. The health checks compare the
+/// numbers of failures with these counts. The loop reports the counts once a second, so that counting a request needs
+/// no lock.
 package final class ListenerActivity {
-    /// The number of API keys that are counted. The keys of Apache Kafka are all lower.
+    /// The size of the table of request counts, which is indexed by API key. All of Kafka's API keys are below this
+    /// value.
     private static let apiCount = 128
     private static let dataAPIs: Set<ApiKey> = [.produce, .fetch, .shareFetch]
 

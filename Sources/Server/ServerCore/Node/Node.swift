@@ -209,7 +209,8 @@ public final class SharedLeaseExpiry: Sendable {
         handoverDeadline.store(lease.handoverDeadline?.nanoseconds ?? 0, ordering: .releasing)
     }
 
-    /// Returns true if the broker expects its next lease from a new controller (`LeadershipLease.handoverDeadline`).
+    /// Returns true while the broker waits for a newly elected controller to renew its lease
+    /// (`LeadershipLease.handoverDeadline`).
     public func awaitsNewController(at now: Instant) -> Bool {
         now.nanoseconds < handoverDeadline.load(ordering: .acquiring)
     }

@@ -4,8 +4,8 @@ internal import Ports
 internal import Synchronization
 internal import Telemetry
 
-/// The conditions that `/ready` and `/live` report besides the broker state, and the node's observations for the health
-/// model. Usable from any thread.
+/// The health state of a node: the conditions that `/ready` and `/live` report besides the broker state, and the data
+/// that the health checks evaluate. Usable from any thread.
 public final class NodeHealth: Sendable {
     /// How long an event loop may be blocked before the node is not ready.
     static let readyLoopDelayMax = Duration.seconds(10)
@@ -52,7 +52,7 @@ public final class NodeHealth: Sendable {
     /// The maximum number of unusable logs that `servingProblem` names.
     private static let unusableLogExamplesMax = 3
 
-    /// The time between the detection of a blocked loop and the log entry, during which the loop must stay blocked.
+    /// How long an event loop must stay blocked after the blockage was detected before the node logs it.
     private static let blockageConfirmation = Duration.seconds(2)
 
     private let metadataDirectory: String
@@ -110,7 +110,8 @@ public final class NodeHealth: Sendable {
     /// Returns why the node cannot serve at the moment, or nil.
     public func readinessProblem(at now: Instant) -> String? { stall(at: now) ?? clusterProblem }
 
-    /// Returns the stalled disk or the blocked event loop that keeps the node from working, or nil.
+    /// Returns a description of the stalled disk or the blocked event loop that keeps the node from working, or nil if
+    /// there is none.
     package func stall(at now: Instant) -> String? {
         guard let path = stalledDirectories.first else {
             return blockedLoop(longerThan: Self.readyLoopDelayMax, at: now)
@@ -124,7 +125,8 @@ public final class NodeHealth: Sendable {
         let description = blockedLoop(longerThan: Self.readyLoopDelayMax, at: now)
         return state.withLock { state in
             let blockage = state.blockage ?? (since: now, isLogged: false)
-            // After a pause of the whole process, the other loops appear blocked until they have run again.
+            // Wait before logging, because after a pause of the whole process the other loops appear blocked until they
+            // have run again.
             let isDue = !blockage.isLogged && now - blockage.since >= Self.blockageConfirmation
             state.blockage = description.map { _ in (blockage.since, blockage.isLogged || isDue) }
             return isDue ? description : nil
@@ -166,7 +168,8 @@ public final class NodeHealth: Sendable {
             return (now - (state.metadataLoopRan ?? now), now - oldest)
         }
         guard max(metadataDelay, dataDelay) > limit else { return nil }
-        // The loops write to the logs themselves, so a frozen file system can block a loop although no sync is overdue.
+        // The event loops write to the partition logs themselves, so a frozen file system can block a loop although no
+        // sync is overdue.
         return metadataDelay > limit
             ? "the event loop that writes to \(metadataDirectory) has been blocked for "
                 + "\(metadataDelay.components.seconds) s, usually because that disk is stalled"
@@ -195,20 +198,22 @@ extension NodeHealth {
         }
     }
 
-    /// Replaces the results of the probes of one kind of listener.
+    /// Replaces the list of the nodes that this node cannot connect to on one kind of listener.
     package func setUnreachablePeers(
         _ peers: [UnreachablePeer], at listener: UnreachablePeer.Listener
     ) {
         state.withLock { $0.unreachablePeers[listener] = peers }
     }
 
-    /// Discards the recorded throttle of a client, because the quotas have changed.
+    /// Clears the client throttling that was recorded for the health checks, because the quotas have changed.
     package func quotasChanged() { requestFailures.withLock { $0.quotasChanged() } }
 
-    /// True if a client has sent a request that clients send only to an advertised address.
+    /// True if the broker has received a request that clients send only to an advertised address, such as Produce or
+    /// Fetch. Such a request proves that the address is reachable.
     package var hasServedClient: Bool { state.withLock { $0.hasServedClient } }
 
-    /// Records a request that clients send only to an advertised address, such as Produce or Fetch.
+    /// Records that a client has reached this broker's advertised address. Call this method for requests that clients
+    /// send only to such an address, such as Produce or Fetch.
     package func recordClient(_ clientID: Identifier?) {
         guard clientID != NodeObservations.localConsoleClientID else { return }
         state.withLock { $0.hasServedClient = true }
@@ -222,8 +227,9 @@ extension NodeHealth {
         state.withLock { $0.ownAddressFailure = failure }
     }
 
-    /// The reason why the advertised address appears to be wrong, or nil. A client that has reached the broker proves
-    /// that the address is right, as with a container whose port is published only on its host.
+    /// The reason why this broker's advertised address appears to be wrong, or nil. The value is always nil once a
+    /// client has reached the broker. For example, a broker in a container may be unable to reach an address that works
+    /// for clients on the host.
     package var advertisedAddressFailure: String? {
         state.withLock { state in
             guard !state.hasServedClient else { return nil }
@@ -232,21 +238,23 @@ extension NodeHealth {
         }
     }
 
-    /// Gives `body` exclusive access to the record of the partitions and coordinators that keep failing.
+    /// Gives `body` exclusive access to the tracker of the partitions and coordinators whose requests keep failing.
     package func withRequestFailures<Result: Sendable>(
         _ body: (inout RequestFailureTracker) -> Result
     ) -> Result {
         requestFailures.withLock { body(&$0) }
     }
 
-    /// Gives `body` exclusive access to the record of the failures of listeners, APIs and tasks. `body` must not log.
+    /// Gives `body` exclusive access to the tracker of the failures of listeners, APIs and background tasks. `body`
+    /// must not log.
     package func withSustainedFailures<Result: Sendable>(
         _ body: (inout SustainedFailureTracker) -> Result
     ) -> Result {
         sustainedFailures.withLock { body(&$0) }
     }
 
-    /// Records the failures among the node's log events, so that the log and the health model cannot disagree.
+    /// Subscribes to the node's logged warnings and errors, and records those that describe a failure for the health
+    /// checks. The server log and the health checks therefore cannot disagree.
     func observeFailures(in logging: Logging, clockOf loop: any EventLoop) {
         logging.observeFailures { [weak self, weak loop] level, event, readFields in
             guard let self, let loop,
@@ -257,14 +265,15 @@ extension NodeHealth {
         }
     }
 
-    /// Gives `body` exclusive access to the record of the open transactions.
+    /// Gives `body` exclusive access to the detector of hanging transactions.
     package func withOpenTransactions<Result: Sendable>(
         _ body: (inout HangingTransactionDetector) -> Result
     ) -> Result {
         openTransactions.withLock { body(&$0) }
     }
 
-    /// Records that a measurement of a directory is pending. Returns false if another measurement is already pending.
+    /// Records that a measurement of a directory's disk usage has started. Returns false if another measurement is
+    /// already in progress.
     package func beginMeasurement(of path: String) -> Bool {
         disks.withLock { disks in
             defer { disks[path, default: DiskUsage()].isBeingMeasured = true }
@@ -272,7 +281,7 @@ extension NodeHealth {
         }
     }
 
-    /// Records the result of a measurement. An amount is nil if it could not be measured.
+    /// Records the measured disk usage of a directory. `bytes` or `inodes` is nil if that value could not be measured.
     package func endMeasurement(
         of path: String, bytes: (total: Int64, free: Int64)?, inodes: (total: Int64, free: Int64)?,
         at now: Instant
@@ -286,7 +295,8 @@ extension NodeHealth {
         }
     }
 
-    /// Returns the latest measurements of a directory. The caller adds the directory's state.
+    /// Returns the latest measured disk usage of a directory. The result always has the state `online`, which the
+    /// caller must correct if necessary.
     package func directory(at path: String, now: Instant) -> DirectoryObservation {
         let usage = disks.withLock { $0[path] }
         return DirectoryObservation(

@@ -3,8 +3,9 @@ public import Metadata
 public import Model
 internal import Synchronization
 
-/// The past assignments and elections of this broker's replicas. The node collects them while it replays the metadata
-/// log, so they include the time during which it was down, back to its latest snapshot or quorum recovery.
+/// The past assignments and elections of this broker's replicas. The node collects this history while it replays the
+/// metadata log. The history therefore covers the time during which the node was down, and starts at the node's latest
+/// snapshot or at the latest quorum recovery.
 public final class ReplicaHistory: Sendable {
     private struct Leadership {
         /// The last broker that was the leader.
@@ -21,7 +22,8 @@ public final class ReplicaHistory: Sendable {
     /// The maximum size of `deletedTopics`. Further deletions are not recorded, so a log that remains of such a topic
     /// is kept as a stray log.
     private static let deletedTopicsMax = 100_000
-    /// The offset of the quorum recovery that `topics` starts from, or nil if the quorum was never recovered.
+    /// The metadata offset of the quorum recovery at which the history in `topics` begins, or nil if the quorum was
+    /// never recovered.
     private let recoveryOffset = Mutex<Offset?>(nil)
 
     private let followsCleanShutdown = Atomic(false)
@@ -35,14 +37,14 @@ public final class ReplicaHistory: Sendable {
     public func record(_ records: [MetadataRecord], image: MetadataImage, node: BrokerID) {
         let recovery = image.recoveryOffset
         if recoveryOffset.withLock({ exchange(&$0, with: recovery) }) != recovery {
-            // The recovered metadata may never have contained the earlier assignments. If it lacks an assignment, that
-            // does not mean that the replica was moved to another broker.
+            // Discard the history after a quorum recovery. The recovered metadata may never have contained the earlier
+            // assignments, so a missing assignment does not mean that the replica was moved to another broker.
             topics.withLock { $0 = [:] }
             deletedTopics.withLock { $0 = [] }
         }
         for record in records {
             if case .topic(let created) = record {
-                // An undeleted topic has its former ID.
+                // An undeleted topic is created again with its former ID, so it no longer counts as deleted.
                 deletedTopics.withLock { _ = $0.remove(TopicID(created.topicID)) }
             } else if case .partition(let created) = record {
                 update(PartitionKey(TopicID(created.topicID), created.partitionID), image, node)

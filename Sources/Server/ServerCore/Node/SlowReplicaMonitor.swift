@@ -9,7 +9,7 @@ internal import Telemetry
 public final class SlowReplicaMonitor: Sendable {
     private struct State {
         var detector: SlowReplicaDetector
-        /// The slow replicas that the log and the metrics show.
+        /// The slow replicas that were last reported in the server log and in the metrics.
         var published: [SlowReplica] = []
     }
 
@@ -35,7 +35,8 @@ public final class SlowReplicaMonitor: Sendable {
         hasSlowReplicas.load(ordering: .acquiring) ? state.withLock { $0.published } : []
     }
 
-    /// True if the detector tracks no disk or link, so that measurements below `threshold` would have no effect.
+    /// True if the detector currently suspects no disk or link of being slow. Latencies below `threshold` then need not
+    /// be recorded.
     public var isIdle: Bool { state.withLock { $0.detector.isIdle } }
 
     /// Passes measurements to the detector, which evaluates them at the end of its current interval.

@@ -3,9 +3,9 @@ public import Ports
 
 /// Shares the time of one event loop among requests. Used only on that loop.
 ///
-/// Work that finds the current time slice used up waits here. The scheduler runs one slice of waiting work in each
-/// event loop iteration, so the loop polls its sockets and fires its timers between slices (docs/design/requests.md).
-/// The queues hold at most one job for each connection and for each request in flight.
+/// A job is queued here if the current time slice is already used up. The scheduler runs one slice of waiting work in
+/// each event loop iteration, so the loop polls its sockets and fires its timers between slices
+/// (docs/design/requests.md). The queues hold at most one job for each connection and for each request in flight.
 public final class TimeSliceScheduler {
     /// The length of a time slice. A job that has started runs to its end.
     static let sliceMax = Duration.milliseconds(20)

@@ -66,7 +66,8 @@ struct DenialCounter {
 
 /// The log of denied operations, which corresponds to Kafka's `kafka.authorizer.logger`. Any thread may use it.
 ///
-/// Every denial is either written at once, or counted in a line at the end of the interval (docs/design/security.md).
+/// Every denial is either logged at once, or counted in a summary line at the end of a ten-second interval
+/// (docs/design/security.md).
 public final class DenialLog: Sendable {
     private static let interval = Duration.seconds(10)
     /// The length in bytes at which a resource name is truncated, which bounds the memory of the counter.

@@ -12,9 +12,10 @@ extension ShardContext {
     /// Calls `body` with true as soon as the lease is valid. Calls it with false if the wait times out or `isCancelled`
     /// returns true.
     ///
-    /// The lease must cover the time of this call, not the time of the response. A heartbeat sent after this call
-    /// proves that the broker was not replaced before it, however late the response arrives (like Raft's ReadIndex).
-    /// The wait is longer while the controller responds slowly, and while the controller changes.
+    /// The lease must cover the time of this call, not the time at which `body` runs. A successful heartbeat that was
+    /// sent after this call proves that the broker was still unfenced at the time of the call, however late its
+    /// response arrives (like Raft's ReadIndex). The wait is longer while the controller responds slowly, and while the
+    /// controller changes.
     public func whenLeased(
         unless isCancelled: @escaping () -> Bool, _ body: @escaping (_ isLeased: Bool) -> Void
     ) {

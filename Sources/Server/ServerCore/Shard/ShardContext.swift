@@ -97,8 +97,9 @@ public final class ShardContext {
 }
 
 extension ShardContext {
-    /// True if this broker must keep the records that `image` would make it delete, because `image` comes from an
-    /// unconfirmed quorum recovery (docs/design/quorum.md).
+    /// True if deletions on this broker are suspended after a quorum recovery that an operator has not confirmed yet.
+    /// The recovered metadata may be outdated, and could make the broker delete records wrongly
+    /// (docs/design/quorum.md).
     ///
     /// Every deletion that the metadata causes must check this property. While the property is true, retention,
     /// compaction and expiry are suspended. A replica that must remove records to take its assigned role sets those

@@ -19,7 +19,7 @@ internal import Synchronization
 final class BucketOwnership: Sendable {
     typealias Completion = (RemoteLogFailure?) -> Void
 
-    /// The result of the latest check that has found an owner object.
+    /// The result of the latest read of the bucket's owner object, which names the cluster that owns the key prefix.
     private enum State {
         case unknown
         case owned(BucketOwner, isConfirmed: Bool)
@@ -42,12 +42,14 @@ final class BucketOwnership: Sendable {
         key = storage.keys.ownerKey
     }
 
-    /// The owner object, if the latest check has shown that this broker belongs to the owner.
+    /// The contents of the bucket's owner object if the latest check has shown that this broker's cluster owns the key
+    /// prefix, and nil otherwise.
     var owner: BucketOwner? {
         state.withLock { if case .owned(let owner, _) = $0 { owner } else { nil } }
     }
 
-    /// The reason why this broker does not belong to the owner, or nil if no check has denied the ownership.
+    /// The reason why the latest check has found that this broker's cluster does not own the key prefix in the bucket,
+    /// or nil if it has found no such reason.
     var denial: (reason: BucketOwner.Denial, failure: RemoteLogFailure)? {
         state.withLock {
             guard case .denied(_, let reason, let failure) = $0 else { return nil }
@@ -55,8 +57,9 @@ final class BucketOwnership: Sendable {
         }
     }
 
-    /// Returns the owner object if this broker may claim the prefix. That is the case if the broker has the owner's
-    /// cluster ID and token, but is not confirmed or has another address.
+    /// Returns the bucket's owner object if this broker may try to take over the key prefix automatically. The broker
+    /// must match the owner's cluster ID and token. It must also either have a different address or be unable to prove
+    /// that it is not a clone of the owner.
     func claimableOwner(in context: ShardContext) -> BucketOwner? {
         guard context.takesOverAutomatically else { return nil }
         let owner: BucketOwner? = state.withLock {
@@ -70,8 +73,8 @@ final class BucketOwnership: Sendable {
         return denial == nil ? owner : nil
     }
 
-    /// Returns the failure to report if this broker belongs to the owner, may be part of a copy of the cluster, and
-    /// needs a confirmation by the operator. Otherwise returns nil.
+    /// Returns a failure to report if this broker matches the bucket's owner, but an operator must confirm that the
+    /// cluster is the original and not a clone. Otherwise returns nil.
     func unconfirmedFailure(in context: ShardContext) -> RemoteLogFailure? {
         guard !context.takesOverAutomatically,
             state.withLock({ if case .owned(_, false) = $0 { true } else { false } })
@@ -83,13 +86,15 @@ final class BucketOwnership: Sendable {
         )
     }
 
-    /// True if this broker is known not to be part of a copy of the cluster, and may delete segments
-    /// (docs/design/tiered-storage.md).
+    /// True if this broker is known to belong to the cluster that owns the bucket, and not to a clone of that cluster.
+    /// Only such a broker may delete remote segments (docs/design/tiered-storage.md).
     var isConfirmed: Bool {
         state.withLock { if case .owned(_, let isConfirmed) = $0 { isConfirmed } else { false } }
     }
 
-    /// Returns `owner` with this broker's location, and with the incarnations of all registered brokers.
+    /// Returns a copy of the owner object `owner` that lists the identity of this broker's directory and the
+    /// incarnation IDs of all registered brokers. These values prove that the brokers do not belong to a clone of the
+    /// cluster.
     func confirmingBrokers(in owner: BucketOwner, _ context: ShardContext) -> BucketOwner {
         var next = owner
         let registered = context.image.allBrokers.map { ($0.id, $0.incarnationID.description) }
@@ -98,8 +103,8 @@ final class BucketOwnership: Sendable {
         return next
     }
 
-    /// Checks the owner object. `completion` runs on the loop of `context`, and receives nil if this broker may change
-    /// the bucket.
+    /// Reads the bucket's owner object, and checks that this broker's cluster owns the key prefix. `completion` runs on
+    /// the loop of `context`, and receives nil if this broker may change the bucket.
     ///
     /// - Parameter mayClaim: Whether to create a missing owner object. The owner object is not created if the store
     ///   lacks the segments that this cluster has uploaded.
@@ -128,8 +133,8 @@ final class BucketOwnership: Sendable {
         store.readWhole(key, sizeLimit: BucketOwner.sizeMax, completion: resume)
     }
 
-    /// Replaces the owner object. The write is unconditional, so the caller must have read the owner object immediately
-    /// before.
+    /// Overwrites the bucket's owner object, which names the cluster that owns the key prefix. The write is
+    /// unconditional, so the caller must have read the owner object immediately before.
     func replace(
         with owner: BucketOwner, in context: ShardContext, _ completion: @escaping Completion
     ) {
@@ -192,7 +197,8 @@ final class BucketOwnership: Sendable {
     }
 
     private func compare(_ owner: BucketOwner, in context: ShardContext) -> RemoteLogFailure? {
-        // A shard receives no image that precedes the registration of this process.
+        // The image has the incarnation ID of this process, because a shard receives no image from before this process
+        // registered.
         let identity = BucketOwner.BrokerIdentity(
             incarnation: context.image.broker(context.nodeID)?.incarnationID.description ?? "",
             location: location)
@@ -237,8 +243,8 @@ extension ShardContext {
         brokerSettings.flag(BucketOwner.automaticTakeOverConfigName)
     }
 
-    /// The owner tokens in the cluster metadata, with the newest token last.
-    /// Unlike `brokerSettings`, this property ignores `server.properties`.
+    /// The random tokens in the cluster metadata that prove this cluster's ownership of the bucket, with the newest
+    /// token last. Unlike `brokerSettings`, this property ignores `server.properties`.
     var ownerTokens: [String] {
         (image.config(BucketOwner.tokensConfigName, of: ConfigResource(.broker, "")) ?? "")
             .split(separator: ",").map(String.init)

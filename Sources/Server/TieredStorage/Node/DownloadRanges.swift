@@ -8,8 +8,10 @@ struct DownloadRanges: Hashable {
     private let segmentSize: Int
 
     /// - Parameters:
-    ///   - preferredSizes: The smallest and the largest size in bytes, unless a chunk is larger.
-    ///   - chunkSize: The number of bytes that can only be decoded together, or 1 for a plain segment.
+    ///   - preferredSizes: The smallest and the largest download size in bytes. A download is never smaller than one
+    ///     chunk.
+    ///   - chunkSize: The size in bytes of a compressed or encrypted chunk, which cannot be split, or 1 for a plain
+    ///     segment.
     init(segmentSize: Int, preferredSizes: ClosedRange<Int>, chunkSize: Int) {
         var sizes = [max(preferredSizes.lowerBound / chunkSize, 1) * chunkSize]
         while sizes[0] * 2 <= preferredSizes.upperBound { sizes.insert(sizes[0] * 2, at: 0) }
@@ -23,26 +25,26 @@ struct DownloadRanges: Hashable {
         return start..<min(start + size, segmentSize)
     }
 
-    /// Returns all ranges that contain `position`, with the largest range first.
+    /// Returns the download range of each size that contains the byte `position`, with the largest range first.
     func ranges(containing position: Int) -> [Range<Int>] {
         sizes.map { range(containing: position, size: $0) }
     }
 
-    /// For each range that contains `position`, returns the part from `position` to the end of that range.
+    /// For each download range that contains `position`, returns the part from `position` to the end of that range.
     func ends(from position: Int) -> [Range<Int>] {
         guard position < segmentSize else { return [] }
         return ranges(containing: position).map { position..<$0.upperBound }
     }
 
     /// Returns the range to download for a reader at `position`. The range starts less than `smallestSize` bytes before
-    /// that position. Its size exceeds `sizeLimit` only if `smallestSize` does.
+    /// that position. The range is larger than `sizeLimit` only if even `smallestSize` exceeds that limit.
     func download(at position: Int, sizeLimit: Int) -> Range<Int> {
         let start = position / smallestSize * smallestSize
         let size = sizes.first { $0 <= sizeLimit && start % $0 == 0 } ?? smallestSize
         return range(containing: position, size: size)
     }
 
-    /// Returns all ranges that overlap `positions`, in a stable order and without repetitions.
+    /// Returns all possible download ranges that overlap `positions`, in a stable order and without repetitions.
     func ranges(overlapping positions: Range<Int>) -> [Range<Int>] {
         var seen: Set<Range<Int>> = []
         return sizes.flatMap { size in

@@ -82,7 +82,8 @@ final class RemoteMetadataStore: RemoteLogMetadataListener {
         }
     }
 
-    /// Changes the owner tokens in the cluster metadata, and calls `then` on the loop of `context`.
+    /// Adds or removes tokens in the cluster config that proves this cluster's ownership of the bucket. Calls `then` on
+    /// the loop of `context`.
     func changeOwnerTokens(
         _ operation: ListConfigOperation, _ tokens: [String], in context: ShardContext,
         then: @escaping Completion

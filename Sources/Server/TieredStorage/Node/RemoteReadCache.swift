@@ -68,7 +68,8 @@ final class RemoteReadCache: Sendable {
         /// this time, and the download is retried afterwards.
         var protectedUntil = Instant.distantFuture
         var lastUse = 0
-        /// The time at which a reader last needed these records, or nil unless the entry has unread records.
+        /// The time at which a reader last needed these records, or nil if the entry has no records that are still
+        /// unread.
         var unreadSince: Instant?
 
         var hasFailed: Bool { if case .failure? = result { true } else { false } }
@@ -86,7 +87,7 @@ final class RemoteReadCache: Sendable {
         /// The time at which `releaseAbandonedRecords` next examines the entries.
         var nextSweep = Instant.zero
 
-        /// Stores or removes an entry. The caller must update `bytes`.
+        /// Stores `entry`, or removes the entry for `key` if `entry` is nil. The caller must update `bytes`.
         mutating func store(_ entry: Entry?, for key: Key) {
             if let old = entries[key], old.unreadSince != nil { unreadBytes -= old.size }
             if let entry, entry.unreadSince != nil { unreadBytes += entry.size }
@@ -104,7 +105,8 @@ final class RemoteReadCache: Sendable {
             store(entry, for: key)
         }
 
-        /// Treats the records that no reader has needed for `abandonmentTime` as read.
+        /// Marks the cached records that no reader has requested for `abandonmentTime` as read, so that they can be
+        /// evicted.
         mutating func releaseAbandonedRecords(now: Instant) {
             guard nextSweep <= now else { return }
             nextSweep = now + protectionTime
@@ -153,7 +155,7 @@ final class RemoteReadCache: Sendable {
     static let deliveredBytesPerUnreadByte = 5
 
     let bytesMax: Int
-    /// The preferred size in bytes of a block, which is the largest download for a waiting reader.
+    /// The preferred size in bytes of a block. A block is the largest download that a cache miss can start.
     let blockBytes: Int
     /// The buffers of downloaded records. The pool is large enough to track all buffers of a cache of the default size,
     /// and to retain the buffers that one eviction frees in such a cache.
@@ -176,8 +178,8 @@ final class RemoteReadCache: Sendable {
     /// The preferred size in bytes of the smallest download.
     var downloadBytesMin: Int { min(blockBytes, max(blockBytes / 32, Self.entryBytesMin)) }
 
-    /// Returns the preferred size in bytes of the download for a waiting reader. The size halves with each quarter of
-    /// the cache that unread records occupy, so that the downloads of several hundred readers fit into the cache.
+    /// Returns the preferred size in bytes of the download after a cache miss. The size halves with each quarter of the
+    /// cache that unread records occupy, so that the downloads of several hundred readers fit into the cache.
     func downloadBytes(now: Instant) -> Int {
         blockBytes >> (unreadBytes(now: now) / (bytesMax / 4))
     }
@@ -241,8 +243,8 @@ final class RemoteReadCache: Sendable {
         state.withLock { $0.entries[key]?.hasFailed == false }
     }
 
-    /// Returns the first of `ranges` that is downloaded or being downloaded. If there is no such range, returns the
-    /// first range for which the cache still holds a recent failure, or nil.
+    /// Returns the first of the byte ranges `ranges` of a segment that is cached or being downloaded. If there is no
+    /// such range, returns the first range whose download has recently failed, or nil.
     func firstEntry(among ranges: [Range<Int>], of segment: UUID, now: Instant) -> Range<Int>? {
         state.withLock { state in
             var failed: Range<Int>?

@@ -53,8 +53,8 @@ public protocol RemoteLogMetadataListener: AnyObject, Sendable {
 /// client of the metadata topic.
 public struct TieredStorageBackend: Sendable {
     let storage: RemoteStorageManager
-    /// The identity of the broker's directory, which differs in every copy of that directory
-    /// (docs/design/tiered-storage.md).
+    /// A string that identifies the broker's metadata directory on this machine. The string differs in every copy of
+    /// that directory, which distinguishes the original broker from a clone (docs/design/tiered-storage.md).
     let brokerLocation: String
     /// True if each request to the store has a high fixed cost, as with S3. Read-ahead then downloads several blocks
     /// with one request (docs/design/tiered-storage.md).

@@ -1,13 +1,14 @@
 internal import Model
 
-/// A count of the bytes that were delivered to those readers of one topic that have recently reached the end of their
-/// partitions' remote records.
+/// The number of remote bytes that were recently delivered to readers of one topic that have since reached the end of
+/// their partition's remote records.
 ///
-/// A partition that has delivered all its remote records no longer adds to the download budget of its fetch. Without
-/// this count, a fast consumer of many small partitions would never get more than the initial budget.
+/// The download budget of a fetch grows with the bytes that its partitions have delivered, but a partition without
+/// further remote records no longer contributes. Without this count, a fast consumer of many small partitions would
+/// never get more than the initial budget.
 struct FinishedReads {
-    /// The time for which the bytes count after the latest reader has finished. The time is short, because the broker
-    /// cannot determine which consumer has read the bytes.
+    /// How long the delivered bytes still increase the download budget after the last reader has finished. The time is
+    /// short, because the broker cannot determine which consumer has read the bytes.
     private static let lifetime = Duration.seconds(2)
 
     private var bytes = 0
@@ -46,7 +47,8 @@ final class FetchDownloads {
     /// True if at least one remote read of this fetch has returned records, or will be retried after a download or a
     /// delay.
     var isProgressing = false
-    /// The largest byte count of `FinishedReads` among the topics of the fetch.
+    /// The bytes that were recently delivered from partitions without further remote records (`FinishedReads`). The
+    /// value is the maximum over the topics of this fetch, and increases the fetch's download budget.
     var finishedBytes = 0
     private let initialBudget: Int
     private var deliveredBytes = 0
@@ -54,7 +56,8 @@ final class FetchDownloads {
 
     init(initialBudget: Int) { self.initialBudget = initialBudget }
 
-    /// Adds a partition of the fetch to the budget. `cursor` is the position of the partition's next read.
+    /// Adds a partition's delivered and unread bytes to the download budget of the fetch. `cursor` is the position of
+    /// the partition's next read.
     func addReader(at cursor: SegmentCursor) {
         deliveredBytes += cursor.sequentialBytes
         unreadBytes += cursor.unreadBytes
@@ -67,8 +70,8 @@ final class FetchDownloads {
         var credit = budget - unreadBytes
         var postponed: [Miss] = []
         for miss in misses.filter({ !$0.isStarted }) + misses.filter(\.isStarted) {
-            // Half of the budget is reserved for completing batches. The starts of many batches could otherwise use up
-            // the budget, and the batches would then be completed one at a time.
+            // Reserve half of the download budget for batches that are already partly cached. Otherwise the first parts
+            // of many batches could use up the budget, and the batches would then be completed one at a time.
             guard credit >= (miss.isStarted ? 1 : budget / 2) else {
                 postponed.append(miss)
                 continue
@@ -76,7 +79,7 @@ final class FetchDownloads {
             credit -= miss.download(postponed.isEmpty ? credit / misses.count : 0)
             isProgressing = true
         }
-        // Read-ahead must not use the budget for which another partition is waiting.
+        // Read ahead only if no partition of the fetch is waiting for download budget.
         guard let first = postponed.first(where: \.isStarted) ?? postponed.first else {
             for readAhead in readAheads where credit > 0 { credit -= readAhead(credit) }
             return

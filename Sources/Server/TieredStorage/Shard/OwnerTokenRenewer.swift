@@ -7,36 +7,36 @@ internal import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// The periodic task that confirms the ownership of the prefix and renews the owner token
-/// (docs/design/tiered-storage.md). Confined to the loop of the first shard.
+/// The periodic task that checks that this cluster owns its key prefix in the bucket, and renews the random token that
+/// proves the ownership (docs/design/tiered-storage.md). Confined to the loop of the first shard.
 ///
-/// One run adds a token to the cluster metadata, and the next run writes that token to the owner object. The other
-/// brokers have received the token by then.
+/// One run adds a token to the cluster metadata, and the next run writes that token to the bucket's owner object. The
+/// other brokers have received the token by then.
 ///
-/// Only a confirmed broker, which is known not to be part of a copy of the cluster, renews the token. Any other broker
-/// can only claim the prefix, so a copy never fences a running original. A confirmed broker rejects such claims, and
-/// confirms the other brokers of its own cluster.
+/// Only a *confirmed* broker, which is known not to belong to a clone of the cluster, renews the token. Any other
+/// broker can only write a claim to the owner object, so a clone never fences a running original. A confirmed broker
+/// rejects such claims, and confirms the other brokers of its own cluster.
 final class OwnerTokenRenewer {
-    /// A token that a run has added to the cluster metadata.
+    /// An ownership token that was added to the cluster metadata, but is not yet in the bucket's owner object.
     private struct IssuedToken {
         let token: String
         /// The offset of the cluster metadata before the token was added.
         let offset: Offset
-        /// The owner object that the run had read.
+        /// The contents of the bucket's owner object when the token was issued.
         let owner: BucketOwner
     }
 
-    /// The number of runs that a broker waits for each active broker with a lower ID, so that usually only one broker
-    /// renews the token.
+    /// The number of runs of this task by which a broker delays the renewal of the ownership token for each active
+    /// broker with a lower ID. Usually only one broker therefore renews the token.
     private static let runsPerRank = 3
 
     private let service: RemoteLogService
     private let context: ShardContext
     /// The metadata offset at which this broker started, or at which it last saw a change of a topic's configs.
     private var changeOffset: Offset?
-    /// The token that the next run writes to the owner object.
+    /// The ownership token that the next run of this task writes to the bucket's owner object, or nil.
     private var renewal: IssuedToken?
-    /// The number of consecutive runs that have found a renewal to be due.
+    /// The number of consecutive runs of this task in which the ownership token was due for renewal.
     private var dueCount = 0
     private var claim = OwnershipClaim()
     private var isRunning = false
@@ -49,8 +49,8 @@ final class OwnerTokenRenewer {
         if changeOffset == nil || delta.configs.elements.contains(where: { $0.kind == .topic }) {
             changeOffset = context.image.position.lastOffset
         }
-        // Confirm a restarted broker at once, because a rolling restart can move all brokers to other locations within
-        // one task interval.
+        // Add a restarted broker to the bucket's owner object at once. A rolling restart can move all brokers to other
+        // machines within one task interval, and no broker could then prove that the cluster is the original.
         let hasNewProcess = delta.brokers.elements.contains {
             delta.before.broker($0)?.incarnationID != context.image.broker($0)?.incarnationID
         }
@@ -61,10 +61,11 @@ final class OwnerTokenRenewer {
         guard !isRunning, !context.isBucketReadOnly else { return }
         isRunning = true
         let ownership = service.ownership
-        // A cluster without segments claims the prefix only with its first upload.
+        // A cluster without remote segments does not create the bucket's owner object until its first upload.
         ownership.confirm(mayClaim: !service.metadata.partitions.isEmpty, in: context) {
             [self] failure in
-            // The ownership's state is outdated if the owner object could not be read.
+            // Try to take over the key prefix only if the owner object was just read. After a failed read, the cached
+            // ownership state is outdated.
             if renewsToken, failure == nil || failure?.cause == .foreignBucket,
                 let owner = ownership.claimableOwner(in: context)
             {
@@ -77,7 +78,8 @@ final class OwnerTokenRenewer {
                 return finish(ownership.unconfirmedFailure(in: context))
             }
             let next = ownership.confirmingBrokers(in: owner, context)
-            // A broker that has lost its lease may have outdated registrations.
+            // Update the owner object only while the broker's lease is being renewed. Otherwise its list of registered
+            // brokers may be outdated.
             if next != owner, context.node.lease.isRenewing(at: context.loop.clock) {
                 ownership.replace(with: next, in: context, finish)
             } else if renewsToken {
@@ -89,7 +91,8 @@ final class OwnerTokenRenewer {
     }
 
     private func advanceClaim(to owner: BucketOwner) {
-        // A broker that has lost its lease may have outdated registrations.
+        // Continue only while the broker's lease is being renewed. Otherwise its list of registered brokers may be
+        // outdated.
         guard context.node.lease.isRenewing(at: context.loop.clock) else { return finish(nil) }
         let ownership = service.ownership
         var next = owner
@@ -118,7 +121,8 @@ final class OwnerTokenRenewer {
         service.ownership.replace(with: next, in: context, finish)
     }
 
-    /// False while a broker runs Apache Kafka, which cannot append to a config that it does not know.
+    /// True if the ownership tokens can be stored in a cluster config. False while a broker runs Apache Kafka, which
+    /// cannot append to a config that it does not know.
     private var canStoreTokens: Bool { context.image.allBrokers.allSatisfy { $0.isMartlet } }
 
     private func isDue(_ owner: BucketOwner) -> Bool {
@@ -136,8 +140,8 @@ final class OwnerTokenRenewer {
         guard dueCount > rank * Self.runsPerRank else { return finish(nil) }
         var next = owner
         next.addresses = context.brokerAddresses
-        // Write changed addresses without waiting for a token, because a new broker cannot upload until the owner
-        // object has its address.
+        // Write changed broker addresses to the owner object without waiting for a new token, because a new broker
+        // cannot upload until that object lists its address.
         guard next == owner else {
             return service.ownership.replace(with: next, in: context, finish)
         }

@@ -30,11 +30,12 @@ package final class RemoteLogManager: RemoteLogAccess {
     private var topicMetrics: [Identifier: TieredTopicMetrics] = [:]
     /// The cleaner of deleted topics. The value is nil on all shards except the first shard.
     private var cleaner: DeletedTopicCleaner?
-    /// The renewer of the owner token. The value is nil on all shards except the first shard.
+    /// The task that renews the token with which this cluster proves its ownership of the bucket. The value is nil on
+    /// all shards except the first shard.
     private var renewer: OwnerTokenRenewer?
     private let deletedTopicSizes: DeletedTopicSizes
     private var iterationBytes = 0
-    /// True between `beginFetch` and `endFetch`.
+    /// True while the broker reads the partitions of one Fetch request, between `beginFetch` and `endFetch`.
     private var isInFetch = false
     /// The downloads of the current fetch, or nil until that fetch has a remote read.
     private var fetchDownloads: FetchDownloads?

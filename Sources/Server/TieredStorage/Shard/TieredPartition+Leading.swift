@@ -18,8 +18,9 @@ extension TieredPartition {
         partition.log.sealedSegments.map { LocalSegment($0.offsets, size: Int64($0.size)) }
     }
 
-    /// The retention limits for the remote segments. A topic that is not tiered may be compacted, so it has no limits.
-    /// There are also no limits during a deletion hold, or if this cluster does not own the bucket.
+    /// The retention limits for the remote segments. There are no limits if the topic is not tiered, because such a
+    /// topic may be compacted. There are also no limits while deletions are suspended after a quorum recovery, or if
+    /// this cluster does not own the bucket.
     private var retention: RemoteRetention {
         guard partition.settings.tiering != nil, !context.isDeletionHeld, manager.ownsBucket else {
             return RemoteRetention(age: nil, bytes: nil)
@@ -183,10 +184,12 @@ extension TieredPartition {
         return remoteLog().list.segments.filter { $0.lastEpoch <= leaderEpoch }
     }
 
-    /// Announces the deletion of all segments if tiered storage was disabled (docs/design/tiered-storage.md).
+    /// If tiered storage was disabled for the topic, announces in the remote log metadata that all segments will be
+    /// deleted (docs/design/tiered-storage.md).
     ///
-    /// The record that starts a deletion can be committed after tiered storage is enabled again. The announcement is
-    /// committed before the leader sends that record, so the replicas keep their local copies of the deleted records.
+    /// The record that starts a deletion could be committed after tiered storage is enabled again. The leader therefore
+    /// commits this announcement first. A replica that has read the announcement keeps its local copies of the affected
+    /// records.
     func withdrawSegments() {
         guard mayLead, !context.isDeletionHeld, deleting.mayStart(at: context.loop.now),
             let segments = segmentsOfDisabledTopic, !segments.isEmpty,
@@ -199,7 +202,7 @@ extension TieredPartition {
         }
     }
 
-    /// Returns the segments whose deletion can take its next step now.
+    /// Returns the unneeded remote segments that can now be marked for deletion or, after their grace period, removed.
     func segmentsToDelete() -> [RemoteSegmentMetadata] {
         SegmentDeletion.readySegments(
             among: unneededSegments(), in: remoteLog().list, service: service, context: context)

@@ -8,8 +8,9 @@ internal import Replicas
 internal import Replication
 internal import ServerCore
 
-/// The deletion of local segments that are uploaded. A replica first downloads their remote copies, and compares the
-/// copies with the local segments. A full disk is no exception (docs/design/tiered-storage.md).
+/// Deletes the local segments that have been uploaded. A replica first downloads the remote copies, and compares them
+/// with the local segments. The replica performs this comparison even if its disk is full
+/// (docs/design/tiered-storage.md).
 extension TieredPartition {
     /// On a disk that is low on space, each pass tries to free the size of the local log divided by this number.
     private static let lowSpaceDivisor: Int64 = 4
@@ -20,7 +21,7 @@ extension TieredPartition {
             // Mark the log as tiered before any segment is deleted. With that mark, the log also persists its
             // start offset when total retention deletes local segments.
             if partition.log.isOnDisk { try partition.log.markTiered() }
-            // This call deletes nothing, but it rolls an expired active segment.
+            // The limit of zero makes this call delete nothing. The call only rolls an expired active segment.
             _ = try partition.log.deleteUploadedSegments(
                 below: .zero, age: tiering.localRetention, bytes: tiering.localRetentionBytes,
                 highWatermark: partition.highWatermark, now: context.loop.wallTime)
@@ -34,7 +35,7 @@ extension TieredPartition {
         confirmObjects(from: partition.log.logStartOffset, below: end)
     }
 
-    /// Returns the topic's settings, or nil if the replica must not delete local segments now.
+    /// Returns the topic's tiered storage settings, or nil if the replica must not delete local segments now.
     private func settingsForLocalRetention() -> TieringConfiguration? {
         guard isCurrent, isLoaded, metadataLoss == nil, let tiering = partition.settings.tiering,
             !tiering.isCopyDisabled, !partition.areAppendsBlocked, !context.isDeletionHeld
@@ -46,9 +47,9 @@ extension TieredPartition {
         return tiering
     }
 
-    /// Reads the metadata topic to its end, and then applies the changed local retention. One metadata update can
-    /// disable and enable tiered storage, so the replica may not have read a withdrawal yet
-    /// (docs/design/tiered-storage.md).
+    /// Reads `__remote_log_metadata` to its end, and then applies the changed local retention. One metadata update can
+    /// disable and re-enable tiered storage, so the replica may not yet have read the leader's announcement that the
+    /// remote segments will be deleted (docs/design/tiered-storage.md).
     private func reloadMetadata(for tiering: TieringConfiguration) {
         guard reloading.mayStart(at: context.loop.now) else { return }
         reloading.isRunning = true
@@ -59,7 +60,7 @@ extension TieredPartition {
     }
 
     /// Returns the end offset of the uploaded segments that exceed the local retention, or nil if there are none. On a
-    /// disk that is low on space, the oldest uploaded segments are due regardless of the local retention.
+    /// disk that is low on space, the oldest uploaded segments are included regardless of the local retention.
     private func endOfDueSegments(_ tiering: TieringConfiguration) -> Offset? {
         let (log, uploadedEnd) = (partition.log, remoteLog().uploadedEnd)
         var excess = log.size - (tiering.localRetentionBytes ?? .max)
@@ -107,7 +108,7 @@ extension TieredPartition {
         }
     }
 
-    /// Deletes the local segments that end at or below `offset` and are still due.
+    /// Deletes the local segments that end at or below `offset` and still exceed the local retention.
     private func deleteLocalSegments(below offset: Offset) {
         guard let tiering = settingsForLocalRetention(), let due = endOfDueSegments(tiering) else {
             return

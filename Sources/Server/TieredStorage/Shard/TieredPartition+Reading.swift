@@ -28,7 +28,8 @@ struct ScannedAborts {
 
     init(at offset: Offset) { offsets = offset..<offset }
 
-    /// Adds the transactions whose markers are in `next`, if `next` continues the range and the limit allows them.
+    /// Extends the scanned offset range by `next`, and adds the aborted transactions whose markers are in `next`. Does
+    /// nothing if `next` is not adjacent to the range, or if the total would exceed `transactionsMax`.
     mutating func extend(by next: Range<Offset>, _ added: [AbortedTransaction]) {
         guard next.lowerBound == offsets.upperBound,
             transactions.count + added.count <= Self.transactionsMax
@@ -52,7 +53,7 @@ extension TieredPartition {
     /// The maximum number of segments that read-ahead covers.
     private static let readAheadSegmentsMax = 16
 
-    /// Reads cached records, and requests the reader's next downloads from `downloads`.
+    /// Reads remote records from the cache, and adds the downloads that the reader needs next to `downloads`.
     func read(_ request: RemoteReadRequest, requesting downloads: FetchDownloads)
         -> RemoteReadResult
     {
@@ -81,7 +82,8 @@ extension TieredPartition {
         }
     }
 
-    /// Adds a reader to the budget of its fetch. `offset` is the start of the reader's next read.
+    /// Counts this partition's delivered bytes towards the download budget of the fetch. `offset` is the start of the
+    /// partition's next read.
     private func addReader(at offset: Offset, to downloads: FetchDownloads) {
         let (topic, now) = (name.key.topicID, context.loop.now)
         if let cursor = knownCursor(for: offset) {
@@ -198,13 +200,14 @@ extension TieredPartition {
         }
     }
 
-    /// Returns the request for the records at `positions`, which the reader at `offset` needs. The cache has the bytes
-    /// from the reader's position up to `missingFrom`.
+    /// Returns a download request for the byte range `positions`, which the reader at `offset` needs. The cache has the
+    /// bytes from the reader's position up to `missingFrom`.
     private func miss(
         of positions: Range<Int>, from missingFrom: Int, in segment: CachedSegment,
         at offset: Offset
     ) -> FetchDownloads.Miss {
-        // The cache has evicted any other bytes that were downloaded for this reader.
+        // Count only the bytes up to `missingFrom` as unread. The cache has evicted any other bytes that were
+        // downloaded for this reader.
         let cachedBytes = max(missingFrom - (cursors[offset]?.position ?? missingFrom), 0)
         cursors[offset]?.unreadBytes = cachedBytes
         return FetchDownloads.Miss(isStarted: cachedBytes > 0) { [self] preferredBytes in
@@ -318,7 +321,8 @@ extension TieredPartition {
         return batches
     }
 
-    /// Starts at most `credit` bytes of downloads for the reader that requests `offset` next, and returns their size.
+    /// Starts at most `credit` bytes of read-ahead downloads for the reader whose next fetch offset is `offset`.
+    /// Returns the total size of the started downloads.
     private func readAhead(
         in first: RemoteLog.Part, from offset: Offset, _ remote: RemoteLog, credit: Int
     ) -> Int {
@@ -328,7 +332,8 @@ extension TieredPartition {
         var (part, position, remainingBytes) = (first, cursor.position, window)
         var remainingCredit = credit
         for _ in 0..<Self.readAheadSegmentsMax where window > 0 {
-            // A download is smaller than the window, so the reader has cached records while the download is in flight.
+            // Limit each download to two thirds of the read-ahead window, so that the reader still has cached records
+            // while the download is in flight.
             guard
                 cached(part.segment).readAhead(
                     from: position, count: remainingBytes, sizeLimit: window / 3 * 2,

@@ -10,7 +10,8 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The recovery of a replica that has lost local data (docs/design/tiered-storage.md).
+/// Recovers a tiered replica that has lost local data, using the segments in the bucket
+/// (docs/design/tiered-storage.md).
 extension TieredPartition {
     /// The delay before a replica that waits to become the leader checks again whether its log has restarted.
     private static let restartCheckDelay = Duration.milliseconds(100)
@@ -38,8 +39,8 @@ extension TieredPartition {
         return RemoteLogFailure(.metadata, message)
     }
 
-    /// True if the log claims to start before its local segments, although neither the topic's configs nor the remote
-    /// log metadata show that the partition was ever tiered.
+    /// True if the log start offset is below the first local segment, although neither the topic's configs nor the
+    /// remote log metadata show that the partition was ever tiered.
     ///
     /// Recovery cannot know whether a log without a manifest, such as a log of Apache Kafka, is tiered. Recovery
     /// therefore assumes that the offsets between the checkpointed start offset and the first segment are remote. The
@@ -50,7 +51,8 @@ extension TieredPartition {
             && service.metadata[name.key] == nil && service.metadata.loss == nil
     }
 
-    /// Starts the log at its first local segment, if the bucket confirms that the partition has no remote segment.
+    /// Advances the log start offset to the first local segment, if a listing of the bucket confirms that the partition
+    /// has no remote segment.
     func forgetRemoteStartIfBucketIsEmpty() {
         guard checkingBucket.mayStart(at: context.loop.now) else { return }
         checkingBucket.isRunning = true
@@ -113,7 +115,8 @@ extension TieredPartition {
         SegmentScreening(of: partition, service: service, remoteLog: remoteLog)
     }
 
-    /// Marks a recovery as running, and returns the search for segments. The caller must start the search.
+    /// Marks the recovery from the bucket as running, and creates the search for the segments that the remote log
+    /// metadata lacks. The caller must start the search.
     private func discovery(completion: @escaping (RemoteLogFailure?) -> Void) -> SegmentDiscovery {
         recovering.isRunning = true
         let log = partition.log
@@ -127,7 +130,8 @@ extension TieredPartition {
         discovery.isExcluded = {
             boundary?.excludes($0, of: number, localStart: localStart) == true
         }
-        // The source cluster of a restore may have deleted records that the restore has left in the bucket.
+        // A restored topic can use remote segments of the cluster from which it was backed up. Keep these segments even
+        // if that cluster has since marked them as deleted.
         if let boundary, let localStart, log.earliestOffset < localStart {
             let attached = log.earliestOffset..<localStart
             discovery.isNeeded = { boundary.isOfSource($0) && attached.overlaps($0.offsets) }
@@ -140,8 +144,8 @@ extension TieredPartition {
             .flatMap { RestoreBoundary(parsing: $0, of: name.key.topicID) }
     }
 
-    /// True if the remote log metadata lacks records that a restore has left in the bucket of the source cluster
-    /// (docs/design/backup.md).
+    /// True if this partition was restored from a backup and uses segments in the original cluster's bucket, but the
+    /// remote log metadata does not list all of these segments yet (docs/design/backup.md).
     var lacksAttachedSegments: Bool {
         guard isLoaded, service.metadata.loss == nil, let gap = remoteLog().offsetsWithoutMetadata,
             let boundary = restoreBoundary
@@ -149,8 +153,8 @@ extension TieredPartition {
         return gap.lowerBound < boundary.endOffset(of: name.key.partition)
     }
 
-    /// Adds the segments that a restore has left in the bucket to the remote log metadata. The leader accepts writes in
-    /// the meantime.
+    /// Adds the original cluster's remote segments that a restored partition uses to the remote log metadata. The
+    /// leader accepts writes in the meantime.
     func indexAttachedSegments() {
         guard mayLead, recovering.mayStart(at: context.loop.now), lacksAttachedSegments else {
             return

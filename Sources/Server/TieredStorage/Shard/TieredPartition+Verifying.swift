@@ -7,13 +7,14 @@ internal import RemoteStorage
 internal import Replicas
 internal import ServerCore
 
-/// The verification of remote segments, whose findings are recorded in the remote log metadata
-/// (docs/design/tiered-storage.md).
+/// Verifies remote segments, and records the results in the remote log metadata (docs/design/tiered-storage.md).
 extension TieredPartition {
-    /// The number of task intervals after which a replica verifies its suspect segments again.
+    /// The interval, as a multiple of `remote.log.manager.task.interval.ms`, at which a replica verifies its damaged or
+    /// unreadable remote segments again.
     private static let suspectIntervals = 10
 
-    /// Downloads and verifies `segment`, and records a change of its condition.
+    /// Downloads and verifies a remote segment. If its condition (such as intact, missing or corrupt) has changed,
+    /// records the new condition in the remote log metadata.
     ///
     /// - Parameters:
     ///   - offsets: The offsets at which the segment must have the same records as the local log.
@@ -45,7 +46,8 @@ extension TieredPartition {
         }
     }
 
-    /// Returns the condition that a verification has found, or nil if the condition is unknown, and the failure.
+    /// Converts the result of a verification into the remote segment's condition and a failure to report. The condition
+    /// is nil if the result is inconclusive, and the failure is nil if the segment is intact.
     private func assess(
         _ result: Result<Offset?, RemoteStorageError>, of segment: RemoteSegmentMetadata
     ) -> (SegmentCondition?, RemoteLogFailure?) {
@@ -55,7 +57,8 @@ extension TieredPartition {
             let message =
                 "The object \(service.storage.keys.key(.log, of: name.name(of: segment))) has other records than "
                 + "the local log at offset \(offset.rawValue), so the replica keeps its local copy."
-            // Only the leader's log defines the partition's records, so a follower records no condition.
+            // Only the leader records the mismatch in the remote log metadata, because only the leader's log defines
+            // the partition's records.
             return (
                 role == .leader ? .otherRecords : nil, RemoteLogFailure(.foreignBucket, message)
             )
@@ -65,7 +68,8 @@ extension TieredPartition {
         }
     }
 
-    /// Records the condition of a segment, unless the condition is unknown or already recorded.
+    /// Writes a remote segment's condition (such as intact, missing or corrupt) to the remote log metadata, unless
+    /// `condition` is nil or is already recorded.
     private func record(
         _ condition: SegmentCondition?, of segment: RemoteSegmentMetadata,
         then: @escaping (RemoteLogFailure?) -> Void
@@ -73,8 +77,8 @@ extension TieredPartition {
         let list = remoteLog().list
         if condition == .intact, unreadableSegment?.id == segment.id {
             unreadableSegment = nil
-            // Clear the read failure only if damage was recorded. Any other read failure can have a cause that the
-            // verification does not check.
+            // Clear the read failure only if the segment was recorded as damaged. Any other read failure can have a
+            // cause that the verification does not check.
             if list.isDamaged(segment) { readFailure = nil }
         }
         // Retention may have deleted the segment during the verification.
@@ -124,7 +128,8 @@ extension TieredPartition {
         }
     }
 
-    /// Returns the failure that reports the recorded damage of records that exist only in the bucket, or nil.
+    /// Returns a failure if the remote log metadata marks a segment as damaged and its records exist only in the
+    /// bucket. Returns nil otherwise.
     func recordedDamage(in remote: RemoteLog) -> RemoteLogFailure? {
         let damaged = remote.damagedSegments()
         guard let segment = damaged.first else { return nil }
@@ -154,7 +159,8 @@ extension RemoteLog {
 }
 
 extension RemoteLogFailure {
-    /// The condition of the segment that has caused this failure, or nil if the failure does not show any damage.
+    /// The kind of segment damage that this failure indicates, which is a corrupt or a missing object, or nil if it
+    /// indicates no damage.
     var damage: SegmentCondition? {
         cause == .corrupt ? .corruptObject : cause == .store(.noSuchKey) ? .missingObject : nil
     }

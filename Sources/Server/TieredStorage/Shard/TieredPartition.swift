@@ -47,9 +47,10 @@ final class TieredPartition {
     var checkingBucket = Activity()
     var recordingLogStart = Activity()
     var reloading = Activity()
-    /// The verification of the remote copies of the local segments that are due for deletion.
+    /// The state of the task that verifies the remote copies of local segments before these local segments are deleted.
     var confirming = Activity()
-    /// The verification of the remote segments that a read has failed on, or that are recorded as damaged.
+    /// The state of the task that verifies the remote segments on which a read has failed, or that are recorded as
+    /// damaged.
     var verifyingSuspects = Activity()
     /// True once an elected replica has searched the bucket for segments that the metadata lacks.
     var hasDiscoveredSegments = false

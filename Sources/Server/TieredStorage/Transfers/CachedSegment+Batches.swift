@@ -15,7 +15,7 @@ struct SegmentCursor {
     var nextOffset: Offset
     /// The highest last offset that the next batch may have, if the position comes from the offset index.
     var indexedOffset: Offset?
-    /// The number of bytes that the consecutive reads before this position have returned or skipped.
+    /// The number of bytes that this reader has read or skipped sequentially, without a seek, up to this position.
     var sequentialBytes = 0
     /// The number of bytes that were downloaded for this reader, and that the reader has not passed yet.
     var unreadBytes = 0

@@ -31,7 +31,7 @@ struct CachedSegment {
         let records: DownloadedRecords
     }
 
-    /// A range that a reader needs, and the cache entry from which the reader will take that range.
+    /// A byte range that a reader needs but has not loaded yet, and the cache entry that will supply that range.
     private struct MissingSource {
         let positions: Range<Int>
         let entry: Range<Int>
@@ -48,7 +48,8 @@ struct CachedSegment {
     private let loop: any EventLoop
     /// The reader to wake after a download, or nil if the segment is only read ahead.
     var waiter: ReadWaiter?
-    /// The value of `RemoteReadRequest.hasWaited` for this read.
+    /// True if the fetch has already waited for records (`RemoteReadRequest.hasWaited`). Only such a read may evict the
+    /// unread records of other readers.
     var hasWaited = true
     /// The number of bytes of records whose downloads this reader has started.
     private(set) var requestedBytes = 0
@@ -122,7 +123,7 @@ struct CachedSegment {
             chunkSize: manifest.isTransformed ? manifest.chunkSize : 1)
     }
 
-    /// Returns the positions of the cache entry that contains `position`, or nil if there is no such entry.
+    /// Returns the byte range of the cache entry that contains the byte `position`, or nil if there is no such entry.
     private func cachedRange(at position: Int, _ ranges: DownloadRanges) -> Range<Int>? {
         service.readCache.firstEntry(
             among: ranges.ranges(containing: position) + ranges.ends(from: position),
@@ -209,8 +210,9 @@ struct CachedSegment {
         if let interruption { throw interruption }
     }
 
-    /// Throws if the cache does not admit the missing chunks among `needed`. The reader then keeps only the start of
-    /// its next batch in the cache, which frees memory for the other partitions.
+    /// Throws if the cache has too little free memory for the compressed or encrypted chunks in `needed`. In that case,
+    /// this method also shrinks the reader's cache entry to the start of its next batch, which frees memory for the
+    /// other partitions.
     private func requireAdmission(
         of needed: [(key: RemoteReadCache.Key, size: Int)], toRead positions: Range<Int>
     ) throws(ReadInterruption) {
@@ -222,7 +224,8 @@ struct CachedSegment {
         if let records = source(at: start)?.records, records.positions.lowerBound < start {
             cache.keepEnd(of: records, in: metadata.id, from: start, now: loop.now)
         }
-        // A fetch that has found no records repeats its read at once, because its maximum wait may be very short.
+        // Retry at once if the fetch has not waited yet, because its `fetch.max.wait.ms` may be shorter than the
+        // backoff.
         throw .throttled(until: hasWaited ? loop.now + Self.fullCacheBackoff : loop.now)
     }
 
@@ -281,7 +284,7 @@ struct CachedSegment {
         return found
     }
 
-    /// Starts the downloads that lie within `count` bytes from `position` on. Returns false if the cache is full, or if
+    /// Starts read-ahead downloads for the `count` bytes from `position` on. Returns false if the cache is full, or if
     /// the next download exceeds `credit`.
     ///
     /// A failure is not reported here, because the reader encounters it when it reaches the data.
@@ -316,7 +319,7 @@ struct CachedSegment {
         return true
     }
 
-    /// Returns the positions of all possible cache entries that overlap `positions`.
+    /// Returns the byte ranges of all possible cache entries that overlap `positions`.
     private func entryRanges(overlapping positions: Range<Int>) throws(ReadInterruption)
         -> [Range<Int>]
     {

@@ -9,20 +9,23 @@ internal import ServerCore
 /// One step in the deletion of some remote segments of one partition (docs/design/tiered-storage.md). Any broker can
 /// repeat a step.
 ///
-/// The first step records the start of the deletion, writes the deletion marks, and records the start of the grace
-/// period. The second step follows the grace period. It removes the objects, and records the end of the deletion.
+/// The first step records the start of the deletion, writes an empty object (the deletion mark) beside each segment,
+/// and records the start of the grace period. The second step follows the grace period. It removes the objects, and
+/// records the end of the deletion.
 struct SegmentDeletion {
     /// The number of segments that share one append to the metadata topic.
     private static let segmentsMax = 32
 
     let segments: [RemoteSegmentMetadata]
-    /// True if this is the second step, which removes the objects. False if this step writes the deletion marks.
+    /// True if this step removes the segments' objects after the grace period. False if this step marks the segments as
+    /// deleted in the bucket.
     let removesObjects: Bool
     private let name: RemotePartitionName
     private let service: RemoteLogService
     private let context: ShardContext
 
-    /// Returns the segments among `due` whose deletion can take its next step now.
+    /// Returns the segments in `due` that can now be marked for deletion or, after their grace period, removed. Returns
+    /// no segments if this broker may not delete from the bucket.
     static func readySegments(
         among due: [RemoteSegmentMetadata], in list: RemoteSegmentList, service: RemoteLogService,
         context: ShardContext
@@ -34,21 +37,24 @@ struct SegmentDeletion {
         return due.filter { !list.isInGracePeriod($0, of: delay, at: now) }
     }
 
-    /// Creates the next step for at most `segmentsMax` segments of `due`. No segment may be in its grace period.
+    /// Prepares the next deletion step for at most `segmentsMax` of the segments in `due`. None of these segments may
+    /// be in its grace period.
     init(
         _ due: [RemoteSegmentMetadata], of name: RemotePartitionName, service: RemoteLogService,
         context: ShardContext
     ) {
         let list = service.metadata[name.key]
         let unmarked = due.filter { list?.isMarked($0) != true }
-        // The objects are removed if the oldest due segment already has its deletion mark.
+        // This step removes objects if the oldest segment is already marked as deleted in the bucket. Otherwise it
+        // marks the segments.
         removesObjects = due.first?.id != unmarked.first?.id
         let selected = removesObjects ? due.filter { list?.isMarked($0) == true } : unmarked
         segments = Array(selected.prefix(Self.segmentsMax))
         (self.name, self.service, self.context) = (name, service, context)
     }
 
-    /// Performs the step. The caller must have confirmed that this cluster owns the bucket.
+    /// Marks the segments as deleted, or removes their objects if `removesObjects` is true. The caller must have
+    /// confirmed that this cluster owns the bucket.
     ///
     /// - Parameter logStart: The log start offset to record with the start of the deletion.
     func run(logStart: RecordedLogStart? = nil, then: @escaping (RemoteLogFailure?) -> Void) {

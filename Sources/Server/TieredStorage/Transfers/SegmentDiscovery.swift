@@ -8,18 +8,21 @@ internal import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// One attempt of an elected replica to find the segments in the bucket that end beyond both its local log and the
-/// remote log metadata, and to index them, that is, to add them to that metadata (docs/design/tiered-storage.md).
-/// Confined to the partition's loop.
+/// One search by a newly elected replica for segments in the bucket that end beyond both its local log and the remote
+/// log metadata. The search *indexes* these segments, which means that it adds them to the remote log metadata
+/// (docs/design/tiered-storage.md). Confined to the partition's loop.
 ///
-/// Such segments exist if the topic was attached to the bucket, or if the log and the metadata have both lost records.
+/// Such segments exist if the topic was created on top of an existing bucket, or if the log and the metadata have both
+/// lost records.
 final class SegmentDiscovery {
     private typealias Candidate = (metadata: RemoteSegmentMetadata, isDeleted: Bool)
 
-    /// The time for which a replica that has records or indexed segments waits for the store's first response.
+    /// How long a replica waits for the object store's first response before it leads without checking the bucket. The
+    /// timeout applies only if the replica has local records or known remote segments.
     private static let listingTimeout = Duration.seconds(3)
     private static let objectsMax = 3_000_000
-    /// The number of manifests that are read concurrently. Their segments share one append to the metadata topic.
+    /// The number of segment manifests that are read concurrently. These segments are added to `__remote_log_metadata`
+    /// in one append.
     private static let batchSize = 8
 
     private let name: RemotePartitionName
@@ -30,16 +33,18 @@ final class SegmentDiscovery {
     private let context: ShardContext
     private var completion: ((RemoteLogFailure?) -> Void)?
     private var timer: TimerID?
-    /// The segments whose manifests have been read, but which are not indexed yet.
+    /// The segments whose manifests have been read, but which have not been added to the remote log metadata yet.
     private var candidates: [Candidate] = []
     /// The offset of the replica's first local record, or nil if the replica has no local records.
     var localRecordsStart: Offset?
-    /// Returns true if a segment in the bucket must stay out of the index.
+    /// Returns true if a segment in the bucket must not be added to the remote log metadata.
     var isExcluded: (RemoteSegmentMetadata) -> Bool = { _ in false }
     /// Returns true if the log needs a segment even if another cluster has marked the segment as deleted.
     var isNeeded: (RemoteSegmentMetadata) -> Bool = { _ in false }
 
-    /// - Parameter completion: Called once. It receives nil if the replica may rely on the metadata.
+    /// Creates the search for one partition and leader epoch.
+    ///
+    /// - Parameter completion: Called once. It receives nil if the replica may rely on the remote log metadata.
     init(
         of name: RemotePartitionName, logEnd: Offset, leaderEpoch: LeaderEpoch,
         service: RemoteLogService, screening: SegmentScreening, context: ShardContext,
@@ -53,9 +58,9 @@ final class SegmentDiscovery {
     private var list: RemoteSegmentList? { service.metadata[name.key] }
 
     func start() {
-        // An outage of the store must not stop the producers of a partition that shows no sign of a loss. An index
-        // that extends beyond the log is such a sign, because an interrupted attempt may have indexed only a part of
-        // the bucket. The replica would then reuse the offsets of the remaining segments.
+        // An outage of the object store must not block the producers of a partition that shows no sign of data loss.
+        // Remote log metadata that extends beyond the log is such a sign, because an interrupted search may have added
+        // only some of the bucket's segments. The replica would then reuse the offsets of the remaining segments.
         let isBehindIndex =
             list?.segments.contains { $0.state == .copyFinished && $0.endOffset >= logEnd } == true
         let hasHistory = (logEnd > .zero || list != nil) && !isBehindIndex
@@ -88,7 +93,8 @@ final class SegmentDiscovery {
 
     private func finish(_ failure: RemoteLogFailure?) { completion.take()?(failure) }
 
-    /// Lets the replica lead without searching the bucket for unindexed segments, and logs the risk.
+    /// Lets the replica lead without searching the bucket for segments that the remote log metadata lacks, and logs the
+    /// risk.
     private func skip(because cause: String) {
         let consequence =
             "The replica leads without comparing its log with the bucket. If its log and "
@@ -109,7 +115,8 @@ final class SegmentDiscovery {
         context.isBucketReadOnly || service.ownership.denial?.reason == .otherCluster
     }
 
-    /// Indexes all unknown segments of the partition, even if the log reaches the end of the uploaded records.
+    /// Lists the partition's segments in the bucket and adds all unknown segments to the remote log metadata, even if
+    /// the local log already reaches the end of the uploaded records.
     func listSegments() {
         let keys = service.storage.keys
         let resume = context.callback {
@@ -117,8 +124,9 @@ final class SegmentDiscovery {
             switch result {
             case .failure(let error): finish(RemoteLogFailure(RemoteStorageError.store(error)))
             case .success(let inventory):
-                // A leader records a segment before it uploads the objects. After this catch-up, an unknown segment
-                // therefore cannot be a former leader's upload in progress.
+                // Read the remote log metadata to its end. A leader records a segment there before it uploads the
+                // objects, so a segment that is still unknown afterwards cannot be a former leader's upload in
+                // progress.
                 service.metadata.catchUp(name.key, in: context) { [self] failure in
                     guard failure == nil else { return finish(failure) }
                     indexUnknownSegments(of: inventory)
@@ -133,9 +141,10 @@ final class SegmentDiscovery {
     }
 
     private func indexUnknownSegments(of inventory: BucketInventory) {
-        // Read the owner object first, because an unknown segment may belong to another cluster that owns the bucket.
+        // Check first which cluster owns the bucket, because an unknown segment may belong to another cluster.
         service.ownership.confirm(mayClaim: false, in: context) { [self] failure in
-            // Continue after a denial or without an owner object. Stop after an outage, which leaves the owner unknown.
+            // Continue if another cluster owns the bucket or if no owner is recorded. Stop if the store is unavailable,
+            // because the owner is then unknown.
             guard failure?.cause != .store(.unavailable), failure?.cause != .store(.tooManyRequests)
             else { return finish(failure) }
             let list = list
@@ -148,8 +157,8 @@ final class SegmentDiscovery {
         }
     }
 
-    /// Indexes the segments in ascending order. After an interruption the last segment is thus still unindexed, so the
-    /// next attempt detects the missing segments.
+    /// Adds the segments to the remote log metadata in ascending offset order. After an interruption the last segment
+    /// is thus still missing from the metadata, so the next attempt detects that the work is incomplete.
     private func index(_ segments: ArraySlice<ListedSegment>) {
         typealias Outcome = Result<DescribedSegment, RemoteStorageError>
         let batch = Array(segments.prefix(Self.batchSize))
@@ -172,8 +181,9 @@ final class SegmentDiscovery {
         }
     }
 
-    /// Screens and indexes the candidates, and continues with `remaining`. The candidates wait while a remaining
-    /// segment overlaps them, because neither of two conflicting segments may be indexed.
+    /// Checks that the segments in `candidates` belong to this cluster, adds them to the remote log metadata, and
+    /// continues with `remaining`. The candidates wait while a remaining segment overlaps them, because neither of two
+    /// conflicting segments may be added.
     private func indexCandidates(before remaining: ArraySlice<ListedSegment>) {
         if let next = remaining.first,
             candidates.contains(where: { $0.metadata.endOffset >= next.name.startOffset })
@@ -237,7 +247,8 @@ final class SegmentDiscovery {
         guard segment.lastEpoch > leaderEpoch else {
             return RemoteLogEvent.Change.indexing(segment, isDeleted: candidate.isDeleted)
         }
-        // The owner has uploaded this segment after an election that this cluster has not seen.
+        // Skip the segment. The cluster that owns the bucket has uploaded it in a leader epoch that this cluster has
+        // not seen.
         if isBucketOfOtherCluster || service.ownership.denial?.reason == .otherAddresses {
             return []
         }

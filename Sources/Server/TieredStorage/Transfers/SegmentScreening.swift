@@ -7,8 +7,9 @@ internal import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// The comparison of unindexed segments with a replica's own records, which keeps the segments of another cluster out
-/// of the index (docs/design/tiered-storage.md). Confined to the partition's loop.
+/// The check that compares newly discovered segments in the bucket with a replica's own records, so that another
+/// cluster's segments are not added to the remote log metadata (docs/design/tiered-storage.md). Confined to the
+/// partition's loop.
 ///
 /// A copy of a cluster uses the same offsets and leader epochs as the original, so only the records show which cluster
 /// has uploaded a segment.
@@ -20,11 +21,11 @@ final class SegmentScreening {
     private let service: RemoteLogService
     private let remoteLog: () -> RemoteLog
     private let logEnd: Offset
-    /// The IDs of the segments that have other records than the log, in the order in which they were found.
+    /// The IDs of the segments whose records differ from this cluster's records, in the order in which they were found.
     private var foreign: [UUID] = []
-    /// The IDs of the segments that must stay out of the index, including the foreign segments.
+    /// The IDs of the segments that must not be added to the remote log metadata, including the segments in `foreign`.
     private var rejected: Set<UUID> = []
-    /// True once an unindexed segment has the log's last batch.
+    /// True once a newly discovered segment in the bucket has been found to contain the local log's last batch.
     private var isLogEndConfirmed = false
 
     private var context: ShardContext { partition.context }
@@ -37,15 +38,17 @@ final class SegmentScreening {
         logEnd = partition.log.logEndOffset
     }
 
-    /// Compares `segments` with the log, with the indexed segments and with each other, and records the foreign
-    /// segments. The caller must pass the segments in ascending order, and overlapping segments in the same call.
+    /// Compares newly discovered `segments` with the local log, with the known remote segments and with each other, and
+    /// records which of them belong to another cluster. The caller must pass the segments in ascending order, and
+    /// overlapping segments in the same call.
     ///
-    /// - Parameter deleted: The IDs of the segments that will be indexed as deleted. Such a segment is never served, so
-    ///   it is compared only with the log.
+    /// - Parameter deleted: The IDs of the segments that will be recorded as deleted. Such a segment is never served,
+    ///   so it is compared only with the log.
     func screen(
         _ segments: [RemoteSegmentMetadata], deleted: Set<UUID>, then: @escaping Completion
     ) {
-        // A segment that ends earlier can neither replace a local record nor restart the log.
+        // Skip the segments that end before the local log, because they can neither replace a local record nor make the
+        // log restart at a later offset.
         let first = min(partition.log.logStartOffset, logEnd - 1)
         let reaching = segments.filter { $0.endOffset >= first && $0.startOffset < logEnd }
         compareWithLog(reaching[...]) { [self] failure in
@@ -62,12 +65,12 @@ final class SegmentScreening {
         }
     }
 
-    /// Returns true if a segment that was passed to `screen` may be indexed.
+    /// Returns true if a segment that was checked with `screen` may be added to the remote log metadata.
     func admits(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !rejected.contains(segment.id) else { return false }
         guard segment.endOffset >= logEnd, logEnd > .zero, !isLogEndConfirmed else { return true }
-        // No segment has the log's last batch, for example because retention has deleted that segment. The log then
-        // continues after the bucket only if nothing suggests that another cluster has uploaded the later segments.
+        // No remote segment contains the local log's last batch, for example because retention has deleted that
+        // segment. Accept the later segments only if nothing suggests that another cluster has uploaded them.
         let remote = remoteLog()
         let mayBeCopy = service.ownership.denial?.reason == .otherAddresses
         guard remote.list.hasForeignSegments || mayBeCopy && remote.part(at: logEnd - 1) == nil
@@ -78,9 +81,9 @@ final class SegmentScreening {
         return false
     }
 
-    /// Compares the last local batch with the indexed segment that would make the log restart. If the batches differ
-    /// although their leader epochs are equal, records the condition `otherRecords` for that segment and its
-    /// successors.
+    /// Before the local log is restarted after a later remote segment, compares the last local batch with the remote
+    /// batch at the same offset. If the batches differ although their leader epochs are equal, marks that remote
+    /// segment and its successors as containing different records (`otherRecords`).
     func screenRestart(then: @escaping Completion) {
         let (log, offset) = (partition.log, logEnd - 1)
         let later = remoteLog().list.segments(reaching: offset).filter {
@@ -118,8 +121,8 @@ final class SegmentScreening {
         }
     }
 
-    /// Compares the batches that `segment` and the log have at `offset`, and reports a difference. `then` receives nil
-    /// if the batches cannot be compared.
+    /// Compares the remote batch in `segment` with the local batch at `offset`, and logs a difference. `then` receives
+    /// nil if the batches cannot be compared.
     private func compareWithLog(
         _ segment: RemoteSegmentMetadata, at offset: Offset, orFail fail: @escaping Completion,
         then: @escaping (_ isSame: Bool?) -> Void
@@ -171,8 +174,8 @@ final class SegmentScreening {
             of: segments.map(locate), with: indexed.map(locate), completion: resume)
     }
 
-    /// Rejects the segments of the conflicts. Returns a failure if the log would have to continue after one of two
-    /// histories, because the replica cannot choose between them.
+    /// Rejects the remote segments that have conflicting records at the same offsets. Returns a failure if a conflict
+    /// lies beyond the local log and the replica cannot determine which segment belongs to its own cluster.
     private func reject(_ conflicts: [SegmentConflict]) -> RemoteLogFailure? {
         for conflict in conflicts {
             let isAmbiguous = conflict.rejected.count > 1

@@ -7,7 +7,7 @@ package final class DiskFile {
     enum Change {
         case wrote(SharedBytes, at: Int)
         case resized(to: Int)
-        /// A write whose fsync has failed. Its bytes stay visible, but they never reach the disk.
+        /// A write whose fsync has failed. Its bytes stay readable in the page cache, but they never reach the disk.
         case markedClean
     }
 

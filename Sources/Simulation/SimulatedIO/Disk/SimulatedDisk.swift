@@ -284,7 +284,8 @@ public final class SimulatedDisk: @unchecked Sendable {
 
     func synced(_ directory: DiskDirectory) {
         guard !ignoresSyncs else { return countOperation() }
-        // A rename from another directory cannot become durable before the changes that gave the file its old name.
+        // Also sync the earlier changes of a file that was renamed from another directory. The rename cannot become
+        // durable before the changes that gave the file its old name.
         var (synced, pending) = ([DirectoryEntryChange](), [DirectoryEntryChange]())
         var foreignNames: [DirectoryEntryChange.Name] = []
         for change in nameChanges.reversed() {

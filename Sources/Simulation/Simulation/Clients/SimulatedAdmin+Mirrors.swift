@@ -4,7 +4,8 @@ internal import Wire
 internal import WireMessages
 
 extension SimulatedAdmin {
-    /// Sends a command about cluster mirrors to any broker, and repeats the command until `accept` returns true.
+    /// Sends a cluster mirror command to any broker, and repeats the command until `accept` returns true for its
+    /// result.
     func execute(
         _ command: ClusterMirrorCommand, until accept: @escaping (ClusterMirrorResult) -> Bool
     ) {

@@ -51,8 +51,8 @@ public final class Workload {
         settings.contains { $0.name == "cleanup.policy" && $0.value.hasPrefix("compact") }
     }
 
-    /// True if consumers may receive deleted keys and aborted records, because a replica has led before it had rebuilt
-    /// a log that missed a compaction (decision 0350).
+    /// True if consumers may receive deleted keys and aborted records, because a replica has become the leader while
+    /// its log still needed a rebuild because it had missed a compaction (decision 0350).
     var hadOutdatedLeader: Bool { partitions.contains(where: cluster.checker.hadOutdatedLeader) }
 
     /// Creates the topic. Returns false if that does not succeed within `limit`.
@@ -135,7 +135,8 @@ public final class Workload {
         let wasDiskFull = nodes.contains(where: \.disk.isFull)
         checker.allowDeletion(partition, upTo: offset)
         admin.deleteRecords(of: partition, upTo: offset, on: leader) {
-            // A full disk may store the log start offset only later (docs/design/storage.md).
+            // Do not check the deletion if a disk was full, because that broker may persist the new log start offset
+            // only later (docs/design/storage.md).
             guard !wasDiskFull, !nodes.contains(where: \.disk.isFull) else { return }
             checker.recordDeletion(partition, upTo: offset)
             onSuccess()
@@ -192,8 +193,8 @@ public final class Workload {
         return readers
     }
 
-    /// Returns the records without those that retention has deleted. Retention can overtake a consumer, which then
-    /// skips some of the deleted records.
+    /// Returns the consumed records in `read`, except for the records that retention has deleted. Retention can
+    /// overtake a consumer, which then skips some of the deleted records.
     private func retainedRecords(among read: [TopicPartition: [(offset: Offset, text: String)]])
         -> [TopicPartition: [(offset: Offset, text: String)]]
     {

@@ -35,6 +35,8 @@ public final class SimulatedCluster {
         self.init(seed: seed, plan, beside: nil)
     }
 
+    /// Creates a simulated cluster.
+    ///
     /// - Parameter neighbor: A cluster with other node IDs, whose time, network and timeline the new cluster shares.
     init(seed: UInt64, _ plan: ClusterSpec, beside neighbor: SimulatedCluster?) {
         self.seed = seed

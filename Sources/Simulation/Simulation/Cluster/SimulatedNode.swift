@@ -48,7 +48,7 @@ public final class SimulatedNode: @unchecked Sendable {
     var objectStore: SimulatedObjectStore?
     /// The time until which `start` has no effect, which simulates a host that stays down.
     var absentUntil = Instant.zero
-    /// The decisions that the recovery planner has made for this node's partitions.
+    /// The cases of log recovery that have occurred when this node opened its partitions.
     private(set) var recoveryBranches: Set<RecoveryBranch> = []
     /// The metrics of the node's latest process.
     private(set) var metrics = Metrics()
@@ -211,13 +211,15 @@ public final class SimulatedNode: @unchecked Sendable {
         loops[0].post { work(server) }
     }
 
-    /// Runs `work` at once on behalf of the quorum loop, if the node is running. `work` must change nothing.
+    /// Runs `work` synchronously as if it ran on the quorum loop, if the node is running. `work` must not change any
+    /// state.
     func runOnQuorumLoop(_ work: (BrokerServer) -> Void) {
         guard isRunning, let (server, loops) = servers.last else { return }
         _ = time.run(as: loops[loops.count - (hasListenerLoop ? 2 : 1)]) { work(server) }
     }
 
-    /// True if the node's broker may acknowledge writes with `acks=1` on its own.
+    /// True if the broker holds a valid lease, so that it may acknowledge `acks=1` writes without waiting for its
+    /// followers.
     var holdsLease: Bool {
         guard isRunning, let (server, loops) = servers.last else { return false }
         var status: ShardStatus?
@@ -232,7 +234,7 @@ public final class SimulatedNode: @unchecked Sendable {
         loops[loops.count - (hasListenerLoop ? 3 : 2)].stall(for: duration)
     }
 
-    /// Returns the node's view of the cluster for the health model, or nil if the node is not running.
+    /// Returns the cluster state from which this node computes its health metrics, or nil if the node is not running.
     func observeHealth() -> ClusterObservations? {
         guard isRunning else { return nil }
         return servers.last?.server.observeHealth { loop, work in _ = time.run(as: loop, work) }

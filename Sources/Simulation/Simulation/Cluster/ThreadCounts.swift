@@ -19,7 +19,8 @@ struct ThreadCounts {
     private let commonLoopCount: Int?
     private var random: PRNG
 
-    /// Without `ClusterSpec.variesThreadCounts`, the node has two data loops and one cleaner thread.
+    /// Chooses the thread counts of one node from the seed. Without `ClusterSpec.variesThreadCounts`, the node has two
+    /// data loops and one cleaner thread.
     init(of member: ClusterSpec.Member, in plan: ClusterSpec, seed: UInt64) {
         let varies = plan.variesThreadCounts
         var shared = PRNG(seed: seed ^ Self.streamSalt)

@@ -3,8 +3,8 @@ internal import Health
 internal import Model
 internal import SimulatedIO
 
-/// The checker that compares the findings of the health model with the actual state of the cluster
-/// (docs/design/health.md).
+/// The checker that compares the problems that the health checks report (findings) with the actual state of the
+/// simulated cluster (docs/design/health.md).
 ///
 /// - `Invariant.outagesAreReported`: If clients cannot write or read for `outageMax`, if acknowledged records are
 ///   missing, or if one more failure would stop a quorum of at least three voters, a finding names the cause.
@@ -15,12 +15,12 @@ internal import SimulatedIO
 final class HealthOracle {
     static let outageMax = Duration.seconds(30)
     static let recoveryMax = Duration.seconds(60)
-    /// The time that clients may need to notice a recovery. A finding may therefore end this long before the clients
-    /// see the end of the outage.
+    /// The time that clients may need to notice a recovery. The health checks may therefore stop reporting a problem
+    /// this long before the clients see the end of the outage.
     private static let clientDelay = Duration.seconds(10)
     private static let interval = Duration.seconds(1)
 
-    /// A condition that the health model must report if it lasts.
+    /// A kind of outage that the health checks must report if it persists.
     private enum Outage: Hashable {
         case writes(Identifier)
         case reads(Identifier)
@@ -30,13 +30,14 @@ final class HealthOracle {
 
     private let cluster: SimulatedCluster
     private let watched: [Workload]
-    /// The time since which each outage has lasted, and the latest time at which a finding has explained it.
+    /// For each current outage, its start time and the latest time at which the health checks reported its cause.
     private var outages: [Outage: (since: Instant, explained: Instant?)] = [:]
-    /// The acknowledged and the consumed end of each partition, with the time at which each last changed.
+    /// The end offset of the acknowledged records (`written`) and of the consumed records (`read`) of each partition,
+    /// with the time at which that offset last changed.
     private var written: [TopicPartition: (end: Offset, at: Instant)] = [:]
     private var read: [TopicPartition: (end: Offset, at: Instant)] = [:]
     private var partitionsWithLostRecords: [TopicPartition] = []
-    /// The number of times that an outage has lasted for `outageMax` and was reported.
+    /// The number of outages that have lasted for `outageMax` and that the health checks have correctly reported.
     private(set) var confirmedCount = 0
 
     /// Starts to watch the cluster.
@@ -127,7 +128,8 @@ final class HealthOracle {
                     read[partition] = (consumed, now)
                 }
             }
-            // One blocked partition fills a producer's buffer, so any of the stalled partitions can be the cause.
+            // Consider all stalled partitions as possible causes, because one blocked partition fills the producer's
+            // buffer and stalls the others.
             for (outage, progress) in [
                 (Outage.writes(workload.topic), written), (.reads(workload.topic), read),
             ] {
@@ -176,7 +178,8 @@ final class HealthOracle {
 
     // MARK: Findings end
 
-    /// Advances time until the cluster has no unexpected finding. Call this method after all faults have been healed.
+    /// Advances time until the health checks report no unexpected problem. Call this method after all faults have been
+    /// healed.
     ///
     /// - Parameter mayHaveLostRecords: Returns true for a partition whose committed records may have been lost.
     @discardableResult
@@ -210,7 +213,7 @@ final class HealthOracle {
         return false
     }
 
-    /// Returns true if the history of a partition justifies a finding about lost or set-aside records.
+    /// Returns true if the history of a partition justifies a health report of lost or set-aside records.
     ///
     /// A replica that has lost synced records may lead if no other replica has them. The broker must then report the
     /// loss, because it cannot know that the records were uncommitted.
@@ -233,8 +236,9 @@ final class HealthOracle {
                 && finding.evidence.contains("stray-log")
     }
 
-    /// Returns the partitions of a finding, without the partitions whose leader has reported a lost journal. Such a
-    /// leader cannot know whether it lacks records. `intactLogsAreWhole` checks that its disk was really damaged.
+    /// Returns the partitions that a health finding names, except for those whose leader has reported a lost journal.
+    /// Such a leader cannot know whether it lacks records. The invariant `intactLogsAreWhole` checks that its disk was
+    /// really damaged.
     private func partitionsWithIntactJournal(in finding: HealthFinding) -> [TopicPartition] {
         finding.partitions.filter { !finding.evidence.contains("\($0) (missing-journal)") }
     }
@@ -245,7 +249,8 @@ final class HealthOracle {
     }
 }
 
-/// The oracle as a part of a swarm run. Random faults end within seconds, so the oracle also prolongs some faults.
+/// Makes the health checker take part in a randomized (swarm) simulation. Random faults end within seconds, so the
+/// checker also prolongs some faults until they must be reported.
 extension HealthOracle: SwarmPart {
     /// The time without progress after which a client may be affected by an outage.
     private static let stallMin = Duration.seconds(2)

@@ -3,7 +3,7 @@ internal import Model
 internal import SimulatedIO
 
 extension SimulatedCluster {
-    /// Returns the observations that `martlet status` would collect, or nil if no broker would respond to it.
+    /// Returns the health data that `martlet status` would collect, or nil if no broker would respond to that command.
     ///
     /// Each node supplies the view that its metrics use. The nodes are read directly instead of through the network, so
     /// observing a cluster does not change the simulation's trace.

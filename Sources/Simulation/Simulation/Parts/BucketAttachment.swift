@@ -4,14 +4,14 @@ internal import Model
 internal import RemoteLogMetadata
 internal import SimulatedIO
 
-/// The check that a new, empty cluster can attach the bucket of a cluster that is lost at any moment
-/// (docs/design/tiered-storage.md).
+/// The check that a new, empty cluster can recreate the topics of a lost cluster from its tiered storage bucket,
+/// whenever that cluster is lost (docs/design/tiered-storage.md).
 ///
 /// The new cluster has its own virtual time and a copy of the bucket, so the original cluster is not affected. This
 /// type sends the requests that `martlet tiered-storage attach` sends.
 final class BucketAttachment {
-    /// The first leader epoch of the attached topics. It exceeds every epoch of the original cluster, even after a
-    /// quorum recovery.
+    /// The first leader epoch of the topics that are recreated from the bucket. It exceeds every epoch of the original
+    /// cluster, even after a quorum recovery.
     private static let leaderEpoch = LeaderEpoch(1_000_000)
 
     private let original: TieredCluster
@@ -25,7 +25,8 @@ final class BucketAttachment {
         plan.settings = TieredCluster.brokerSettings
         cluster = SimulatedCluster(seed: UInt64(original.cluster.randomInt(0...Int.max)), plan)
         cluster.beginRun(recordsTimeline: original.cluster.timeline.isRecording)
-        // The other invariants assume that the checker has observed every record since the start of the log.
+        // Check only these invariants, because the others assume that the checker has observed every record since the
+        // start of the log.
         cluster.checker.checkOnly([
             .attachedTopicsAreComplete, .foreignBucketsAreUntouched, .damageIsNotSent,
             .clusterRecovers, .healthyNodesKeepRunning,
@@ -37,7 +38,8 @@ final class BucketAttachment {
 
     deinit { cluster.end() }
 
-    /// Attaches the topics, and reads them with `read_committed`. Reports violations to the original cluster's checker.
+    /// Recreates the topics from the bucket, and reads them with `read_committed`. Reports violations to the original
+    /// cluster's checker.
     ///
     /// - Returns: The consumed records at the offsets that the original cluster has only in the bucket.
     func attachAndRead(_ workloads: [Workload]) -> [TopicPartition: [(
@@ -83,7 +85,8 @@ final class BucketAttachment {
                 settings: [("remote.storage.enable", "true"), ("retention.ms", "-1")],
                 attachment: (key.topicID, Self.leaderEpoch))
         }
-        // A node or the store may fail while the leaders index the segments.
+        // Inject failures of a node or of the object store while the leaders add the bucket's segments to the remote
+        // log metadata.
         store.faults.failurePercent = cluster.pick([0, 15])
         if cluster.isChosen(oneIn: 2) { interruptIndexing() }
         cluster.wait(0...600)
@@ -95,7 +98,7 @@ final class BucketAttachment {
     }
 
     /// Makes the store unavailable after a random number of downloads, and waits until the leaders have retried. The
-    /// index may then contain only the first segments of a partition.
+    /// remote log metadata may then contain only the first segments of a partition.
     private func interruptIndexing() {
         var remainingDownloads = cluster.randomInt(1...100)
         store.onRead = { [store] _ in

@@ -2,7 +2,8 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// The part of a swarm run in which an operator moves replicas and leaders, and changes topics and voters.
+/// The simulated operator of a randomized (swarm) simulation, who moves replicas and leaders, and changes topics and
+/// voters.
 final class ClusterChanges: SwarmPart {
     /// The workload that changes the voter set. Nil if the run does not change voters.
     let voters: VoterChangeWorkload?
@@ -12,7 +13,8 @@ final class ClusterChanges: SwarmPart {
     private let partitions: [TopicPartition]
     private let operations: AdminWorkload
     private let admin: SimulatedAdmin
-    /// The topic without durability guarantees, whose configs change. Nil if the run does not change topics.
+    /// A topic whose configs the run changes, and whose records are therefore not checked for durability. Nil if the
+    /// run does not change topics.
     private let volatileTopic: Workload?
 
     /// - Parameters:

@@ -1,11 +1,12 @@
-/// A kind of fault that a swarm run may inject. The raw value is the name in the simulator's output.
+/// A kind of fault that a randomized (swarm) simulation may inject. The raw value is the name in the simulator's
+/// output.
 enum Fault: String, CaseIterable, Sendable {
     // Processes and hosts.
     case kill, controllerKill, shutdown, pause, clockJump
     case powerLoss, powerLossDuringWrite, powerLossAfterTruncation, clusterPowerLoss
     /// A broker stays down for longer than the retention of records, tombstones and transaction markers.
     case longAbsence
-    /// The ISR members of a partition fail one by one, and the last member returns last.
+    /// The ISR members of a partition fail one by one, and the member that failed last is the last to restart.
     case lastReplicaFailure
     /// All brokers stop one after another, cleanly or not, and then start in another order.
     case rollingOutage
@@ -41,17 +42,17 @@ enum Fault: String, CaseIterable, Sendable {
     /// One broker's disk or link is so slow, and for so long, that the cluster must stop depending on that broker.
     case slowBroker
 
-    /// The current faults are prolonged until the deadline by which the health model must report their outage.
+    /// The current faults are prolonged until the time by which the health checks must report the resulting outage.
     case lastingOutage
 
     // Tiered storage and backup.
     case storeErrors, storeOutage, damagedObjects, lostDerivedFiles
     case backupCrash
-    /// A new, empty cluster attaches the topics of a copy of the bucket.
+    /// A new, empty cluster recreates the tiered topics from a copy of the bucket.
     case bucketAttachment
     /// The topic `__remote_log_metadata` is lost, and an operator rebuilds it from the bucket.
     case remoteIndexLoss
-    /// All nodes return to volume snapshots while a backup runs.
+    /// The disks of all nodes are rolled back to volume snapshots while a backup is running.
     case clusterRestore
 
     // Operator mistakes and disasters.
@@ -61,16 +62,16 @@ enum Fault: String, CaseIterable, Sendable {
     /// The quorum is recovered from a controller that has missed a reassignment.
     case outdatedQuorumRecovery
 
-    /// The moment at which a run injects a fault.
+    /// The point in a simulation run at which a fault is injected.
     enum Timing {
-        /// At a random step, while earlier faults may still be in effect.
+        /// The fault is injected at a random step, while earlier faults may still be in effect.
         case random
-        /// When a certain event occurs, such as a log truncation.
+        /// The fault is injected when a certain event occurs, such as a log truncation.
         case triggered
-        /// At a random step, after the run has healed the other faults. An episode is a scripted sequence of events,
-        /// which advances the simulated time itself.
+        /// The fault is a scripted sequence of events (an episode), which advances the simulated time itself. It starts
+        /// at a random step, after the run has healed the other faults.
         case episode
-        /// After the run has verified its records, because the fault loses acknowledged changes.
+        /// The fault is injected after the run has verified its records, because the fault loses acknowledged changes.
         case last
     }
 
@@ -94,7 +95,8 @@ enum Fault: String, CaseIterable, Sendable {
         }
     }
 
-    /// The features of which a run needs at least one to select this fault. Empty if any run can select the fault.
+    /// The features that this fault depends on. A run can select the fault only if it uses at least one of them. Empty
+    /// if any run can select the fault.
     var prerequisites: [Feature] {
         let table: [Fault: [Feature]] = [
             .storeErrors: [.tiering, .backup], .storeOutage: [.tiering],

@@ -9,7 +9,8 @@ extension FaultInjector {
     /// journal contains only zeros.
     private static let damageableBytesMax = 128 << 10
 
-    /// Returns whether the fault has taken effect, or nil if `fault` does not damage such a file.
+    /// Damages a manifest, a journal or the end of a log while its broker is down. Returns whether the fault has taken
+    /// effect, or nil if `fault` is of another kind.
     func injectIntoFile(_ fault: Fault) -> Bool? {
         guard [.manifestDamage, .journalDamage, .logEndLoss].contains(fault) else { return nil }
         let node = cluster.pick(cluster.brokers)
@@ -39,7 +40,8 @@ extension FaultInjector {
     private func damage(_ path: String, on node: SimulatedNode) {
         if path.hasSuffix(JournalFile.name), cluster.isChosen(oneIn: 3) {
             cluster.timeline.add("disk of node \(node.id.rawValue) loses \(path)")
-            // The checker accepts a reported loss only on a corrupted disk, and a removal does not count as corruption.
+            // Truncate the file first, so that the disk counts as corrupted. The checker accepts a reported data loss
+            // only on a corrupted disk, and removing a file does not count as corruption.
             node.disk.resize(path, to: 0)
             return node.disk.remove(path)
         }
@@ -52,8 +54,8 @@ extension FaultInjector {
         node.disk.flipBit(cluster.randomInt(0...7), ofByte: position, in: path)
     }
 
-    /// Returns the paths of the workloads' manifests. A manifest is the only durable record of a DeleteRecords
-    /// request, so the partitions that receive such requests are excluded.
+    /// Returns the paths of the log manifests on `node` that may be damaged. A manifest is the only durable record of a
+    /// DeleteRecords request, so the partitions that receive such requests are excluded.
     private func manifestPaths(on node: SimulatedNode) -> [String] {
         let partitions = allPartitions.filter {
             [.zero, Offset(.max)].contains(cluster.checker.requestedStart(of: $0))

@@ -33,7 +33,8 @@ extension FaultInjector {
         }
     }
 
-    /// Delays the metadata of the joining follower, which is then in the ISR although its own metadata excludes it.
+    /// Delays the metadata updates of a follower that is joining the ISR. The follower is then in the ISR although its
+    /// own metadata does not show that yet.
     private func delayMetadata(of joiner: SimulatedNode) {
         let delay = Duration.milliseconds(cluster.randomInt(500...2_000))
         cluster.timeline.add(

@@ -1,7 +1,8 @@
 internal import Model
 internal import SimulatedIO
 
-/// The part of a swarm run that injects faults into nodes, disks and links.
+/// Makes the fault injector take part in a randomized (swarm) simulation, in which it injects faults into nodes, disks
+/// and network links.
 extension FaultInjector: SwarmPart {
     func heal() { healAllFaults() }
 
@@ -26,7 +27,8 @@ extension FaultInjector: SwarmPart {
         return actions[fault]?() != nil
     }
 
-    /// Returns whether the fault has taken effect, or nil if `fault` is not a disk fault.
+    /// Injects a disk fault into `node`. Returns whether the fault has taken effect, or nil if `fault` is not a disk
+    /// fault.
     private func injectIntoDisk(_ fault: Fault, of node: SimulatedNode) -> Bool? {
         if Self.diskFaults.contains(fault) { return injectDiskFault(fault, of: node) }
         if fault == .diskReplacement {
@@ -67,7 +69,8 @@ extension FaultInjector: SwarmPart {
 
     private func shutDown(_ node: SimulatedNode) {
         guard node.isServing, !nodesNeedingRestart.contains(node.id) else { return }
-        // A controlled shutdown may still be waiting for a controller when the faults end.
+        // Mark the node for a restart, because its controlled shutdown may still be waiting for a controller when the
+        // faults end.
         markForRestart(node)
         node.shutDown()
     }

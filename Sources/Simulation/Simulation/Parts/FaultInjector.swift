@@ -38,12 +38,12 @@ final class FaultInjector {
     private let corruptiblePartitions: [TopicPartition]
     /// Partitions with a durability guarantee.
     let durablePartitions: [TopicPartition]
-    /// The partitions of all workloads of a swarm run.
+    /// The partitions of all topics that the simulation's workloads use.
     var allPartitions: [TopicPartition] = []
 
     /// The optional faults that are enabled in this run.
     let faults: Set<Fault>
-    /// The faults that have taken effect in a swarm run.
+    /// The kinds of fault that have taken effect in this simulation run.
     var injectedFaults: Set<Fault> = []
     /// The fault in which checkpoint writes fail or hang, or nil if this simulation does not inject it.
     var checkpointFault: CheckpointFault?
@@ -79,10 +79,12 @@ final class FaultInjector {
         cluster.checker.onVoterSetAppended { [weak self] in self?.votersWritten(by: $0) }
     }
 
-    /// Keeps the faults within the limits of a quorum whose voter set changes.
+    /// Coordinates the fault injection with the workload that changes the voter set, so that the quorum can tolerate
+    /// the injected faults.
     func coordinate(with voters: VoterChangeWorkload?) {
         guard let voters else { return }
-        // One voter may be removed, and a delayed request may remove a second one.
+        // Expect up to two fewer voters, because the workload may remove one voter and a delayed request may remove a
+        // second voter.
         cluster.checker.setVoterCount(cluster.plan.controllers.count - 2)
         mayReplaceVoterDisk = { voters.areAllControllersVoters }
         onLeaderIsolated = { voters.leaderCutOff($0) }
@@ -165,7 +167,8 @@ final class FaultInjector {
     @discardableResult
     func injectDiskFault(_ fault: Fault, of node: SimulatedNode) -> Bool {
         if fault == .ignoredSync {
-            // A stopped node may have records that are only in its journal, which the checker would then ignore.
+            // Skip a stopped node. It may have records that are only in its journal, and the checker ignores the
+            // journal of a disk that ignores fsync.
             guard replaced == nil, node.isRunning else { return false }
             nodesIgnoringFsync.insert(node.id)
             // Cancel any scheduled power loss, which could otherwise trigger after the disk starts ignoring fsync.
@@ -370,8 +373,8 @@ final class FaultInjector {
     // MARK: Healing
 
     /// Starts a node after `delay`, unless the fault injection has ended or is suspended by then. In that case `end`
-    /// has already started the node. An episode may have stopped the node since then, and relies on the node staying
-    /// down.
+    /// has already started the node. A scripted fault sequence may have stopped the node again since then, and relies
+    /// on the node staying down.
     func start(_ node: SimulatedNode, after delay: Duration) {
         cluster.time.schedule(after: delay) { [weak self] in
             if self?.isOver == false { node.start() }

@@ -1,4 +1,5 @@
-/// A feature that a swarm run may use. The raw value is the name in the simulator's output.
+/// A broker feature that a randomized (swarm) simulation may exercise. The raw value is the name in the simulator's
+/// output.
 enum Feature: String, CaseIterable, Sendable {
     /// Topics are compacted, and their tombstones and transaction markers expire within a second.
     case compaction
@@ -30,7 +31,7 @@ enum Feature: String, CaseIterable, Sendable {
     case followerFetching
     /// Records span several sectors, so a write can be torn inside a record.
     case largeRecords
-    /// Small commits go through the journal of their log directory. The journal is small, so that it wraps around and
-    /// fills up.
+    /// Small writes are made durable through the journal of their log directory. The journal is small, so that it wraps
+    /// around and fills up.
     case journal
 }

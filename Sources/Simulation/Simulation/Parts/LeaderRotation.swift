@@ -3,8 +3,8 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// The check that the view of a `read_committed` consumer does not depend on the leader. Each replica leads in turn,
-/// and a new consumer reads every topic from that leader. The cluster must be healthy and idle.
+/// The check that a `read_committed` consumer receives the same data whichever replica is the leader. Each replica
+/// leads in turn, and a new consumer reads every topic from that leader. The cluster must be healthy and idle.
 struct LeaderRotation {
     /// The records that determine a consumer's state: all records, or the latest value of each key of a compacted log.
     private struct View {

@@ -1,8 +1,9 @@
 internal import Model
 internal import SimulatedIO
 
-/// The part of a swarm run in which the run's cluster is the source or the destination of a cluster mirror, or both.
-/// The other cluster is a single node without faults. After the faults, each mirror fails over.
+/// The cluster mirror workload of a randomized (swarm) simulation. The simulated cluster is the source or the
+/// destination of a mirror, or both. The other cluster, called the peer, is a single node without faults. After the
+/// faults, each mirror fails over.
 final class MirrorWorkload: SwarmPart {
     private static let peerID = BrokerID(11)
     private static let peerSettings = [
@@ -15,18 +16,21 @@ final class MirrorWorkload: SwarmPart {
 
     private let cluster: SimulatedCluster
     private let peer: SimulatedCluster
-    /// The mirror that copies topics of the run's cluster to the peer.
+    /// The mirror that copies topics from the cluster under test to the fault-free peer cluster.
     private var outbound: SimulatedMirror?
-    /// The mirror that copies `peerTopics` to the run's cluster.
+    /// The mirror that copies `peerTopics` from the fault-free peer cluster to the cluster under test.
     private var inbound: SimulatedMirror?
-    /// A compacted topic, and a topic with transactions if the run has transactions.
+    /// The topics of the peer cluster that are mirrored: a compacted topic, and a transactional topic if the run uses
+    /// transactions.
     private var peerTopics: [Workload] = []
     private var transactionalProducer: SimulatedTransactionalProducer?
-    /// The delay of the peer's packets. With a long delay, the peer compacts its records before the mirror has copied
-    /// them, so the new batches of the destination have offset gaps.
+    /// The network delay from the peer cluster to the cluster under test. With a long delay, the peer compacts its
+    /// records before the mirror has copied them, so the mirrored batches have offset gaps.
     private var linkDelay: Duration
 
-    /// - Parameter workloads: The topics of the run's cluster.
+    /// Creates the peer cluster and the mirrors that `selection` requires.
+    ///
+    /// - Parameter workloads: The topics of the cluster under test.
     init(on cluster: SimulatedCluster, _ selection: SwarmSelection, workloads: [Workload]) {
         self.cluster = cluster
         var plan = ClusterSpec(members: [.init(id: Self.peerID, role: .combined)])
@@ -38,7 +42,8 @@ final class MirrorWorkload: SwarmPart {
             cluster.checker.report(violation.rule, "in the peer cluster: \(violation)")
         }
         if selection.has(.mirrorSource) {
-            // A mirrored topic fails, as intended, if its source loses a record or a tombstone before the copy.
+            // Mirror only the topics that keep their records. A mirrored topic fails, as intended, if its source
+            // removes a record or a tombstone before the mirror has copied it.
             let retained = workloads.filter {
                 !$0.history.allowsRetention && !$0.history.isVolatile
                     && (!$0.isCompacted || $0.history.keyCount != nil)
@@ -87,7 +92,7 @@ final class MirrorWorkload: SwarmPart {
         delayLink()
     }
 
-    /// Sets the link's delay, which the end of any network fault removes.
+    /// Applies the network delay between the two clusters again, because healing any network fault removes that delay.
     private func delayLink() {
         for broker in cluster.brokers where inbound != nil {
             cluster.network.degrade(

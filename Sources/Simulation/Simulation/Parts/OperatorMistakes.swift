@@ -2,15 +2,15 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// The part of a swarm run in which a node's disk returns to an earlier state, a disk is cloned, or a second broker
-/// starts with the ID of a running broker (docs/design/replication.md and decision 0138). The cluster must have
-/// dedicated controllers.
+/// The operator mistakes of a randomized (swarm) simulation: a node's disk is rolled back to an earlier state, a disk
+/// is cloned, or a second broker starts with the ID of a running broker (docs/design/replication.md and decision 0138).
+/// The cluster must have dedicated controllers.
 ///
 /// Only one broker is restored at a time, and `min.insync.replicas` is 2, so an intact copy of every acknowledged
 /// record always exists. The intact brokers return before `election.log.comparison.timeout.ms` has passed.
 final class OperatorMistakes: SwarmPart {
     /// How long the cluster may take to become fully replicated after all brokers have started. This is shorter than
-    /// the timeout of a log comparison, so an election that waits needlessly is a violation.
+    /// `election.log.comparison.timeout.ms`, so an election that waits needlessly is a violation.
     private static let recoveryTimeout = Duration.seconds(15)
 
     private let cluster: SimulatedCluster

@@ -7,9 +7,9 @@ internal import Ports
 internal import QuorumRecovery
 internal import SimulatedIO
 
-/// The part of a swarm run in which two of three dedicated controllers are lost, and an operator recovers the quorum
-/// from the third controller (docs/design/quorum.md and decision 0148). No broker may delete a record until the
-/// operator confirms the recovery.
+/// The quorum recovery scenario of a randomized (swarm) simulation. Two of three dedicated controllers are lost, and an
+/// operator recovers the quorum from the third controller (docs/design/quorum.md and decision 0148). No broker may
+/// delete a record until the operator confirms the recovery.
 final class QuorumRecoveries: SwarmPart {
     private let cluster: SimulatedCluster
     /// The topics whose records the brokers must keep until the recovery is confirmed (`DeletionHold`). These topics
@@ -60,7 +60,8 @@ final class QuorumRecoveries: SwarmPart {
         let hasMoved = cluster.waitUntil("the replica has moved") {
             cluster.checker.inSync(partition).contains(added.id)
         }
-        // The recovery undoes committed metadata, which the other invariants do not allow.
+        // Check only these invariants, because the quorum recovery undoes committed metadata, which the other
+        // invariants do not allow.
         cluster.checker.checkOnly([.deletionsWaitForConfirmation, .clusterRecovers])
         return hasMoved && recover(from: survivor)
     }
@@ -106,7 +107,8 @@ final class QuorumRecoveries: SwarmPart {
         return !cluster.time.isHalted
     }
 
-    /// Writes the snapshot that `storage recover-quorum` writes.
+    /// Writes the recovered metadata snapshot to the surviving controller's disk, as `martlet storage recover-quorum`
+    /// does.
     private func installSnapshot(on survivor: SimulatedNode) throws {
         let process = SimulatedProcess(host: survivor.host, time: cluster.time)
         defer { process.end() }

@@ -1,8 +1,8 @@
 internal import Model
 internal import SimulatedIO
 
-/// The part of a swarm run that produces and consumes records. It has one topic that retains all records, and one topic
-/// for each way of removing records.
+/// The producers and consumers of a randomized (swarm) simulation. They use one topic that retains all records, and one
+/// topic for each way of removing records.
 final class RecordWorkloads: SwarmPart {
     private static let retentionBytes = 2_048
     static let withoutSyncs = ("flush.before.ack", "false")

@@ -58,8 +58,8 @@ struct SimulatedMirror {
         wait(until: "the mirror has its topics") { admin.isIdle && topics.count == copies.count }
     }
 
-    /// Fails over when the newest cut has all records, and checks that both clusters then serve the same records. The
-    /// source must be idle.
+    /// Waits until the mirror's consistent failover offsets (the cut) include all records, fails over, and checks that
+    /// both clusters then serve the same records. The source must be idle.
     func verify() {
         guard wait(until: "a cut has all records", { topics.allSatisfy(isCutComplete) }) else {
             return

@@ -1,4 +1,5 @@
-/// Combinations that no swarm run selects, with the reason. Every other feature and fault can occur in the same run.
+/// A combination of faults and features that no randomized (swarm) simulation may select, with the reason. All other
+/// features and faults can occur in the same run.
 ///
 /// A reason must state why no guarantee covers the combination. A failure of Martlet is not a reason.
 public struct SwarmExclusion: Sendable {
@@ -44,7 +45,8 @@ public struct SwarmExclusion: Sendable {
     var otherFaults: [Fault] = []
     let reason: String
 
-    /// The text that `simulate --exclusions` prints: the table, and the faults that need a feature.
+    /// The text that `simulate --exclusions` prints: the excluded combinations, and the faults that depend on a
+    /// feature.
     public static var listing: [String] {
         let exclusions = table.flatMap { entry in
             let others = entry.features.map(\.rawValue) + entry.otherFaults.map(\.rawValue)

@@ -1,7 +1,8 @@
 internal import Model
 internal import SimulatedIO
 
-/// A workload or a group of faults that can be combined with the other parts in one swarm run.
+/// A workload or a group of faults in a randomized (swarm) simulation. Each run combines the parts that its seed
+/// selects.
 ///
 /// The run calls the methods in the order of their declaration. Every method has a default implementation that does
 /// nothing.
@@ -9,14 +10,17 @@ protocol SwarmPart: AnyObject {
     /// The topics that the run creates before `start`. The run may reassign their partitions, and checks that consumers
     /// receive the same records from every leader.
     var workloads: [Workload] { get }
-    /// The topics that a mirror creates during `start`. The run treats them like `workloads` in all other respects.
+    /// The topics that a cluster mirror creates during `start`. Apart from their creation, the simulation treats these
+    /// topics like those in `workloads`.
     var mirroredTopics: [Workload] { get }
     func start()
-    /// Called at each step of the fault phase. This method must not advance the time.
+    /// Performs a random operation of this workload. Called at each step while faults are being injected. This method
+    /// must not advance the simulated time.
     func performRandomOperation()
     /// Injects `fault` if it belongs to this part. Returns true if the fault has taken effect.
     func inject(_ fault: Fault) -> Bool
-    /// Ends this part's faults. The run also calls this method between faults.
+    /// Heals the faults that this part has injected. The simulation calls this method between faults and after the last
+    /// fault.
     func heal()
     /// Stops starting new operations.
     func stop()
@@ -24,9 +28,9 @@ protocol SwarmPart: AnyObject {
     func isDone() -> Bool
     /// Checks the results, while the cluster is healthy.
     func verify()
-    /// Runs the checks that delete topics or stop nodes.
+    /// Runs the final checks, which may delete topics or stop nodes.
     func finish()
-    /// The features that have had an observable effect.
+    /// The features that this part has exercised with an observable effect, for the coverage report.
     var usedFeatures: [Feature] { get }
 }
 
@@ -45,7 +49,7 @@ extension SwarmPart {
 }
 
 extension SimulatedCluster {
-    /// The time within which a cluster without faults must complete a step.
+    /// The maximum simulated time that a cluster without faults may take to reach an expected state.
     private static let settlingTime = Duration.seconds(90)
     private static let pollInterval = Duration.milliseconds(100)
 

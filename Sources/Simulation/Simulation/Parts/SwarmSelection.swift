@@ -6,14 +6,15 @@ internal import Model
 /// occur. The choice of a feature or fault depends only on the seed and on its name. Adding a feature or fault
 /// therefore does not change the other choices of a seed, unless the addition conflicts with these choices.
 struct SwarmSelection: Equatable, Sendable {
-    /// The features and faults that every seed has, and the optional features and faults among which a seed chooses.
+    /// The features and faults of one kind of simulation: those that every seed uses, and the optional features and
+    /// faults from which each seed chooses.
     struct Preset: Sendable {
         var features: [Feature] = []
         var optionalFeatures: [Feature] = []
         var faults: [Fault] = []
         var optionalFaults: [Fault] = []
-        /// The optional faults of which a seed chooses at most one, so that the preset's regression seeds keep their
-        /// histories. The default seeds combine these faults.
+        /// The mutually exclusive optional faults. A seed of this preset chooses at most one of them, so that the
+        /// preset's regression seeds still reproduce the same runs. The default simulation can combine these faults.
         var alternativeFaults: Set<Fault> = []
 
         static let all = Preset(optionalFeatures: Feature.allCases, optionalFaults: Fault.allCases)
@@ -70,7 +71,8 @@ struct SwarmSelection: Equatable, Sendable {
 
     func has(_ fault: Fault) -> Bool { faults.contains(fault) }
 
-    /// Returns true if no feature or fault of the run excludes `fault`. An episode may then include that fault.
+    /// Returns true if `fault` is compatible with all features and faults of this run. A scripted fault sequence may
+    /// then include that fault.
     func permits(_ fault: Fault) -> Bool {
         !features.contains { fault.conflicts(with: $0) }
             && !faults.contains { fault.conflicts(with: $0) }
@@ -90,7 +92,8 @@ struct SwarmSelection: Equatable, Sendable {
         if fault == .uncleanElection || fault == .laggingMetadata { return 3 }
         if fault == .slowBroker { return 30 }
         if fault == .lastingOutage || fault == .journalDamage { return 8 }
-        // An episode takes several times as long as the other faults.
+        // Scripted fault sequences are selected less often, because they take several times as long as the other
+        // faults.
         let isLong = fault.timing == .episode || fault.timing == .last
         if !fault.prerequisites.isEmpty { return isLong ? 3 : 2 }
         return isLong ? 12 : 5

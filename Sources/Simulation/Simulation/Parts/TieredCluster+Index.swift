@@ -12,14 +12,14 @@ internal import SimulatedIO
 internal import Wire
 internal import WireMessages
 
-/// The loss of `__remote_log_metadata`, which is the index of the bucket, and the repair of that index
+/// Simulates the loss of `__remote_log_metadata`, and its repair from the segments in the bucket
 /// (docs/design/tiered-storage.md).
 extension TieredCluster {
     private typealias StoredSegment = (listed: ListedSegment, metadata: RemoteSegmentMetadata)
 
     private static let metadataPartitionCount = 2
 
-    /// Deletes the metadata topic and restarts all brokers, which then create the topic again.
+    /// Deletes `__remote_log_metadata` and restarts all brokers, which then create that topic again.
     ///
     /// - Parameter whileStopped: Called while no broker is running.
     func restartWithEmptyMetadataTopic(using admin: SimulatedAdmin, whileStopped: () -> Void = {}) {
@@ -45,7 +45,7 @@ extension TieredCluster {
         return first.flatMap { SegmentFileName(String($0)) }?.offset ?? Offset(.max)
     }
 
-    /// Deletes and recreates the metadata topic, and then appends the records that `martlet tiered-storage repair`
+    /// Deletes and recreates `__remote_log_metadata`, and then appends the records that `martlet tiered-storage repair`
     /// appends. The cluster must be healthy.
     func loseAndRepairIndex(of partitions: [TopicPartition], using admin: SimulatedAdmin) {
         var stored: [StoredSegment] = []
@@ -57,7 +57,7 @@ extension TieredCluster {
         for partition in partitions {
             guard let key = cluster.checker.key(of: partition), let leader = inSync(partition).last
             else { continue }
-            // The leader uploads the segments of its local log again.
+            // Skip the segments that are still in the leader's local log, because the leader uploads them again.
             let localStart = localStart(of: partition, on: leader)
             let changes = stored.filter { listed, metadata in
                 listed.name.topicID == key.topicID.uuid && listed.name.partition == key.partition
@@ -67,7 +67,8 @@ extension TieredCluster {
             }
             append(changes, of: partition.topic, key, using: admin)
         }
-        // A follower may have deleted more local segments than its leader. The follower needs the leader's new uploads.
+        // Wait for the leader's new uploads. A follower that has deleted more local segments than its leader needs
+        // them.
         cluster.wait(2_000...3_000)
     }
 

@@ -27,7 +27,8 @@ extension TieredStorageWorkload {
         return actions[fault]?() != nil
     }
 
-    /// Attaches a copy of the bucket to a new cluster, once per run. Returns false if the bucket is not suitable now.
+    /// Recreates the topics in a new cluster from a copy of the bucket and checks their records, once per run. Returns
+    /// false if this was already done, or if the bucket has damaged objects or no records yet.
     private func attachBucket() -> Bool {
         guard attachedPayments == nil, damagedObjects.isEmpty,
             !invariants.remoteOffsets(of: orders.partitions[0]).isEmpty

@@ -3,8 +3,8 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// The part of a swarm run that tiers three topics with small segments. The object store becomes slow, returns errors
-/// or is unavailable, and consumers repeatedly read from the bucket.
+/// The tiered storage workload of a randomized (swarm) simulation, with three tiered topics that have small segments.
+/// The object store becomes slow, returns errors or is unavailable, and consumers repeatedly read from the bucket.
 ///
 /// After the faults, every retained record must be readable. Then, while a broker is down, the topics are deleted or
 /// have tiered storage disabled, and their objects must disappear.
@@ -24,7 +24,8 @@ final class TieredStorageWorkload: SwarmPart {
     private var readers: [Identifier: SimulatedConsumer] = [:]
     /// The objects that are currently corrupt, with their original contents.
     var damagedObjects: [(key: String, content: SharedBytes)] = []
-    /// The transactional records that a consumer has received from an attached cluster, or nil before the attachment.
+    /// The transactional records that a consumer has read from the cluster that was recreated from the bucket, or nil
+    /// if no such cluster has been created yet.
     var attachedPayments: Set<String>?
 
     init(on cluster: SimulatedCluster, _ selection: SwarmSelection) {

@@ -4,18 +4,19 @@ internal import Model
 internal import ProducerState
 internal import SimulatedIO
 
-/// The part of a swarm run in which producers commit and abort transactions, crash, and are replaced under the same
-/// transactional ID. After the faults, each producer must commit a transaction to all partitions, and a
-/// `read_committed` consumer must have received exactly the committed transactions.
+/// The transaction workload of a randomized (swarm) simulation. Producers commit and abort transactions, crash, and are
+/// replaced under the same transactional ID. After the faults, each producer must commit a transaction to all
+/// partitions, and a `read_committed` consumer must have received exactly the committed transactions.
 final class TransactionWorkload: SwarmPart {
-    /// The position of the producer ID in an entry of a transaction index.
+    /// The byte positions of the producer ID within an entry of a transaction index.
     private static let producerIDBytes = 2...9
 
     let history: TransactionHistory
 
     private let cluster: SimulatedCluster
     private let workload: Workload
-    /// The number of producers. A run without other features is cheaper, so it uses more producers.
+    /// The number of transactional producers. A run without other features costs less CPU time, so it uses more
+    /// producers.
     private let producerCount: Int
     private var producers: [SimulatedTransactionalProducer] = []
     private var reader: SimulatedConsumer?

@@ -1,9 +1,9 @@
 internal import Model
 internal import SimulatedIO
 
-/// The part of a swarm run that elects a stale follower uncleanly, while that follower catches up or rebuilds its log
-/// (decision 0350). The replication invariants check that the follower still has its records. This part checks that the
-/// other replicas keep the records that the follower lacks.
+/// The unclean election scenario of a randomized (swarm) simulation. It elects a stale follower while that follower
+/// catches up or rebuilds its log (decision 0350). The replication invariants check that the follower still has its
+/// records. This scenario checks that the other replicas keep the records that the follower lacks.
 ///
 /// The topic is not among the run's `workloads`, because the election loses acknowledged records.
 final class UncleanElections: SwarmPart {
@@ -14,12 +14,14 @@ final class UncleanElections: SwarmPart {
     private let cluster: SimulatedCluster
     private let selection: SwarmSelection
     private let workload: Workload
-    /// The partitions that a mirror writes. An election must not lose their records, because the source has them.
+    /// The partitions that a cluster mirror writes. An unclean election must not lose their records, because the source
+    /// cluster still has them.
     private let mirrored: [TopicPartition]
     private var partition: TopicPartition { workload.partitions[0] }
     private var checker: InvariantChecker { cluster.checker }
 
-    /// Returns nil if the tiered topics already cover the run's features. `TieredStorageWorkload` elects their leaders.
+    /// Creates the scenario. Returns nil if the run uses tiered storage and has no compacted, expiring or mirrored
+    /// topics, because `TieredStorageWorkload` performs the unclean elections of tiered topics.
     init?(on cluster: SimulatedCluster, _ selection: SwarmSelection, mirrored: [TopicPartition]) {
         let hasOtherTopics = selection.has(.compaction) || selection.has(.retention)
         guard !selection.has(.tiering) || hasOtherTopics || !mirrored.isEmpty else { return nil }
@@ -47,7 +49,7 @@ final class UncleanElections: SwarmPart {
         let followers = cluster.shuffled(Array(replicas.dropLast()))
         let (stale, other) = (followers[0], followers[1])
         if workload.isCompacted, cluster.isChosen(oneIn: 3) {
-            // The throttle keeps the follower's replacement log incomplete until the election.
+            // Throttle the rebuild of the follower's log, so that the rebuild is still incomplete at the election.
             workload.admin.configureCluster(Self.throttle, "100")
             leaveBehind([stale])
             stale.start()
@@ -68,7 +70,8 @@ final class UncleanElections: SwarmPart {
             checker.inSync(partition).contains(other.id)
         }
         write { cluster.wait(500...1_500) }
-        // A rebuild may remove a value whose tombstone has expired, so only the numbered values must survive.
+        // Check only the workload's numbered values. A rebuild may legitimately remove other values, whose tombstones
+        // have expired.
         checker.checkStillStored(
             survivors.filter { ProduceConsumeHistory.Value($0.value) != nil }, of: partition,
             on: followers.map(\.id))
@@ -130,7 +133,8 @@ final class UncleanElections: SwarmPart {
         return ([partition] + mirrored).map { elect(stale, in: $0) }.contains(true)
     }
 
-    /// Returns false if the partition needs no unclean election, or if `stale` is not one of its replicas.
+    /// Elects `stale` as the partition's leader in an unclean election. Returns false if the partition needs no unclean
+    /// election, or if `stale` is not one of its replicas.
     private func elect(_ stale: SimulatedNode, in partition: TopicPartition) -> Bool {
         guard checker.inSync(partition).isEmpty, checker.replicas(of: partition).contains(stale.id)
         else { return false }

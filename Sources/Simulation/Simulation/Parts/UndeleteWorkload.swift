@@ -2,9 +2,9 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// The part of a swarm run that fills a topic, deletes its first records, deletes the topic and undeletes it
-/// (docs/design/replication.md). The undeleted topic must contain exactly the acknowledged records that DeleteRecords
-/// did not remove.
+/// The undeletion workload of a randomized (swarm) simulation. It fills a topic, deletes its first records, deletes the
+/// topic and undeletes it (docs/design/replication.md). The undeleted topic must contain exactly the acknowledged
+/// records that DeleteRecords did not remove.
 final class UndeleteWorkload: SwarmPart {
     private enum Stage {
         case writing, draining, trimming
@@ -14,7 +14,7 @@ final class UndeleteWorkload: SwarmPart {
 
     private let cluster: SimulatedCluster
     private let archive: Workload
-    /// True if a broker may release the logs of the deleted topic, because a write fails for lack of space.
+    /// True if a broker may discard the retained logs of the deleted topic in this run, because a disk can become full.
     private let mayReleaseLogs: Bool
     private var stage = Stage.writing
     /// The first offset of partition 0, or nil while the result of DeleteRecords is unknown.

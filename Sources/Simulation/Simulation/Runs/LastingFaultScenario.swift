@@ -2,8 +2,8 @@ internal import Model
 internal import Ports
 internal import SimulatedIO
 
-/// The simulation that tests the health model with faults that last longer than `HealthOracle.outageMax`. The faults of
-/// the other simulations end too soon for that.
+/// The simulation that tests the health checks with faults that last longer than `HealthOracle.outageMax`. The faults
+/// of the other simulations end before the health checks have to report them.
 ///
 /// Consecutive seeds cycle through the kinds of fault. The seed also chooses the cluster and the affected nodes.
 public final class LastingFaultScenario {
@@ -117,7 +117,8 @@ public final class LastingFaultScenario {
         stale.kill()
         cluster.time.advance(Self.onset)
         guard workload.stop() else { return }
-        // The brokers report records as committed only after their high watermark is checkpointed.
+        // Wait for a checkpoint of the high watermark, because the brokers report lost records as committed only below
+        // the checkpointed value.
         cluster.time.advance(Self.onset)
         for broker in brokers { broker.kill() }
         cluster.time.advance(.seconds(3))

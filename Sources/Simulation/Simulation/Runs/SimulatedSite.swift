@@ -2,10 +2,11 @@ package import InternalRecords
 package import Model
 internal import SimulatedIO
 
-/// One of two clusters in a simulation, with its own subset of the swarm's faults and replica moves. The module
-/// `MirrorSimulation` provides the workload and the checks.
+/// One of the two clusters in a cluster mirror simulation, with its own randomly selected faults and replica moves. The
+/// module `MirrorSimulation` provides the workload and the checks.
 package final class SimulatedSite {
-    /// The faults that lose no acknowledged record, and that need no `Workload`.
+    /// The features and faults from which each cluster chooses. These faults lose no acknowledged record, and need no
+    /// `Workload`.
     private static let preset = SwarmSelection.Preset(
         optionalFeatures: [.reassignment, .directoryMoves, .minISROne, .journal],
         optionalFaults: [
@@ -15,7 +16,7 @@ package final class SimulatedSite {
             .halfOpenConnections, .delayedConnection, .diskStall, .slowDisk, .fullDisk, .failedSync,
             .directoryFailure, .descriptorShortage,
         ])
-    /// The difference between the node IDs of the two sites.
+    /// The offset that is added to the node IDs of the second cluster, so that the IDs of the two clusters differ.
     private static let idDistance: Int32 = 10
 
     package let cluster: SimulatedCluster
@@ -73,7 +74,8 @@ package final class SimulatedSite {
 
     // MARK: Faults
 
-    /// Injects one of the site's faults or ends its faults, and may start to move a replica.
+    /// Performs one random step: either injects a fault into this cluster or heals its faults. The step may also start
+    /// to move a replica.
     package func performRandomStep() {
         injector.resume()
         if selection.faults.isEmpty || cluster.isChosen(oneIn: 3) {
@@ -84,7 +86,8 @@ package final class SimulatedSite {
         moves.performRandomOperation()
     }
 
-    /// Ends the faults of all links and of this site's nodes. A broker whose long absence has begun stays down.
+    /// Heals the faults of all network links and of this cluster's nodes. A broker that was stopped by
+    /// `beginLongAbsence` stays down.
     package func heal() { injector.healAllFaults() }
 
     /// Stops a broker for several seconds, unless a broker is already absent.
@@ -98,7 +101,7 @@ package final class SimulatedSite {
         }
     }
 
-    /// Ends all faults, including the absences and the faults that are still scheduled.
+    /// Ends all faults, including the long broker outages and the faults that are still scheduled.
     package func endFaults() {
         for node in cluster.nodes { node.clock.set(aheadBy: .zero) }
         injector.end()
@@ -106,7 +109,8 @@ package final class SimulatedSite {
 
     // MARK: Mirrors
 
-    /// Sends a command about cluster mirrors to any broker, and repeats the command until `accept` returns true.
+    /// Sends a cluster mirror command to any broker, and repeats the command until `accept` returns true for its
+    /// result.
     package func execute(
         _ command: ClusterMirrorCommand, until accept: @escaping (ClusterMirrorResult) -> Bool
     ) {

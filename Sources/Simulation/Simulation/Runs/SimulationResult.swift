@@ -12,7 +12,8 @@ public struct SimulationResult {
     /// The violations, the events before them and the command to reproduce them. Empty if the seed passed and no
     /// timeline was requested.
     public let details: String
-    /// The pairs of a feature and a fault that the run has reached. Empty if the run is not a swarm run.
+    /// The combinations of a feature and a fault that the run has exercised. Empty unless the run is a randomized
+    /// (swarm) simulation.
     public let coverage: SwarmCoverage
 
     /// Runs a seed. The timeline is recorded only on request, so a failing seed is run again to record it.

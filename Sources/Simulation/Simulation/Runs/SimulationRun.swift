@@ -33,7 +33,7 @@ extension TargetedTieringScenario: SimulationRun {}
 public enum SimulationKind: String, Sendable {
     /// The default kind, in which the seed chooses a subset of all features and faults.
     case swarm = "--swarm"
-    // These kinds are swarm runs whose seeds choose among fewer features and faults.
+    // These kinds are randomized like the default kind, but their seeds choose among fewer features and faults.
     case transactions = "--transactions"
     case restores = "--restores"
     case tiered = "--tiered"
@@ -48,7 +48,7 @@ public enum SimulationKind: String, Sendable {
     case slow = "--slow"
     /// The simulation in which a majority of the voters is wiped.
     case wipedVoters = "--wiped"
-    /// The simulation of the health model under lasting faults.
+    /// The simulation that tests the health checks with long-lasting faults.
     case health = "--health"
     case balancer = "--balancer"
     /// The simulation of scripted sequences of faults.

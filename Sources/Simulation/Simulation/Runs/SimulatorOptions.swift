@@ -8,9 +8,11 @@ public struct SimulatorOptions: Equatable, Sendable {
     public var runsTwice = false
     /// If true, execution stops after the first failing seed.
     public var stopsAtFailure = false
-    /// If true, the output lists the pairs of a feature and a fault that the seeds have and have not reached.
+    /// If true, the output lists which combinations of a feature and a fault the seeds have exercised, and which they
+    /// have not.
     public var showsCoverage = false
-    /// If true, the output lists the combinations that no swarm run selects, and no seed runs.
+    /// If true, the simulator only lists the combinations of features and faults that it never selects, and runs no
+    /// seed.
     public var showsExclusions = false
 
     public static let usage = """

@@ -1,7 +1,8 @@
 internal import LogStorage
 
-/// The pairs of a feature and a fault that swarm runs have reached. A run reaches a pair if the feature has had an
-/// observable effect, and the fault was injected. The coverage also lists the recovery planner's branches.
+/// The combinations of a feature and a fault that randomized (swarm) simulations have exercised. A combination counts
+/// if the feature has had an observable effect in a run in which the fault was injected. The coverage also records
+/// which cases of log recovery have occurred.
 public struct SwarmCoverage: Sendable {
     private var features: [Fault: Set<Feature>] = [:]
 
@@ -16,13 +17,14 @@ public struct SwarmCoverage: Sendable {
 
     public var isEmpty: Bool { features.isEmpty }
 
-    /// Adds the pairs that another run has reached.
+    /// Merges the coverage of another simulation run into this coverage.
     public mutating func add(_ other: SwarmCoverage) {
         features.merge(other.features) { $0.union($1) }
         branches.formUnion(other.branches)
     }
 
-    /// A line with the number of reached pairs, and a line with the planner's branches that no run has reached.
+    /// Two lines of text: the number of exercised combinations of a feature and a fault, and the cases of log recovery
+    /// that no run has reached.
     public var summary: String {
         let possible = Fault.allCases.map { Self.possibleFeatures(with: $0).count }.reduce(0, +)
         let missing = Fault.allCases.map { missingFeatures(with: $0).count }.reduce(0, +)

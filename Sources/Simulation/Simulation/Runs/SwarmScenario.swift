@@ -9,7 +9,7 @@ internal import SimulatedIO
 /// all faults, lets each part verify its results, and compares the records that each replica serves as leader.
 final class SwarmScenario {
     private static let stepCount = 18
-    /// The number of additional steps that an episode (`Fault.Timing.episode`) uses up.
+    /// The number of additional simulation steps that one scripted fault sequence (`Fault.Timing.episode`) uses up.
     private static let stepsPerEpisode = 4
 
     let cluster: SimulatedCluster
@@ -103,7 +103,8 @@ final class SwarmScenario {
 
     // MARK: Faults
 
-    /// Returns false if the run cannot continue.
+    /// Alternates randomly between injecting and healing faults for a fixed number of steps. Returns false if the run
+    /// cannot continue.
     private func injectFaults() -> Bool {
         var faults = selection.faults.filter { $0.timing == .random || $0.timing == .episode }
         var steps = Self.stepCount
@@ -125,7 +126,8 @@ final class SwarmScenario {
             for part in parts { part.performRandomOperation() }
             cluster.wait(100...900)
         }
-        // The other replicas need time without faults to remove the records that the absent replica still has.
+        // Heal the other faults while a broker is down for a long time. The other replicas need time without faults to
+        // remove the records that the stopped replica still has.
         if injector.isBrokerAbsent { for part in parts { part.heal() } }
         cluster.waitUntil("the absence has ended") { !injector.isBrokerAbsent }
         return isRunning
@@ -196,8 +198,8 @@ final class SwarmScenario {
         let topics = parts.flatMap { $0.workloads + $0.mirroredTopics }
         LeaderRotation(cluster: cluster, workloads: topics.filter { !$0.hadOutdatedLeader }).check()
         let durable = topics.filter { !$0.history.isVolatile }
-        // After these faults, brokers may set committed records aside. Only an operator can resolve the resulting
-        // findings.
+        // After these faults, brokers may set committed records aside. The health checks report that until an operator
+        // intervenes.
         let setsRecordsAside = [Fault.uncleanElection, .quorumRecovery].contains(
             where: selection.has)
         oracle.checkRecovery { partition in
@@ -219,7 +221,8 @@ extension ClusterSpec {
         let changesVoters = recoversQuorum || selection.has(.voterChanges)
         let brokerCount =
             selection.has(.reassignment) || selection.has(.outdatedQuorumRecovery) ? 4 : 3
-        // These episodes stop all brokers or restore a broker's disk, so the brokers must not also be voters.
+        // These scripted fault sequences stop all brokers or restore a broker's disk, so the brokers must not also be
+        // voters.
         let isScripted = selection.faults.contains {
             $0.timing == .episode && $0 != .slowBroker
         }

@@ -26,10 +26,12 @@ extension TargetedTieringScenario {
         verifyRecords()
     }
 
-    /// Disables tiered storage and enables it again while appends to the metadata topic are retried, and while one
+    /// Disables tiered storage and enables it again, while appends to `__remote_log_metadata` are being retried and one
     /// replica is down. The replicas must keep the local records of the segments that the leader deletes
-    /// (docs/design/tiered-storage.md). The first round delays the withdrawal of the segments, and the other rounds
-    /// delay their deletion. In the last round, the replica is paused instead of killed.
+    /// (docs/design/tiered-storage.md).
+    ///
+    /// The first round delays the record that announces the deletion of the segments, and the other rounds delay the
+    /// deletion itself. In the last round, the replica is paused instead of killed.
     func enableDuringDeletion() {
         let (replicas, outsider) = moveReplicasOffOneBroker()
         let (admin, metadataTopic) = (workload.admin, Identifier.remoteLogMetadataTopic)

@@ -151,8 +151,8 @@ extension TargetedTieringScenario {
         verifyRecords()
     }
 
-    /// Deletes the metadata topic and restarts all brokers. The brokers must neither upload nor delete segments until a
-    /// DeleteRecords request has removed the offsets whose metadata is lost (docs/design/tiered-storage.md).
+    /// Deletes `__remote_log_metadata` and restarts all brokers. The brokers must neither upload nor delete segments
+    /// until a DeleteRecords request has removed the offsets whose metadata is lost (docs/design/tiered-storage.md).
     func deleteMetadataTopic() {
         waitUntilAllIsRemote()
         let lostEnd = committedEnd

@@ -3,7 +3,7 @@ internal import Model
 internal import Ports
 internal import StreamsCore
 
-/// The methods with which a thread follows changes of its input topics.
+/// Handles changes of a stream thread's input topics, such as new partitions or a recreated topic.
 ///
 /// The input partitions and their topic IDs are fixed while a task is open. When they change, the thread commits the
 /// task and opens it again (docs/design/streams.md).

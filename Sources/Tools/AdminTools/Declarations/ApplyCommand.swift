@@ -68,7 +68,8 @@ package enum ApplyCommand: Tool {
         }
     }
 
-    /// Parses the values of `--prune`. An empty prefix is an error, because an unset shell variable would select all.
+    /// Parses the values of `--prune`. An empty prefix is an error, because an unset shell variable would otherwise
+    /// select every topic or user for deletion.
     static func pruneScope(_ values: [String]) throws(ToolFailure) -> PruneScope {
         var scope = PruneScope()
         for value in values {

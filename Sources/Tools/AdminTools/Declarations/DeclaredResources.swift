@@ -4,12 +4,14 @@ internal import Platform
 internal import Ports
 package import ToolKit
 
-/// The topics and users of resource files, and the steps that apply them to a cluster: plan, validate, obtain consent,
-/// execute and verify. `martlet apply` and `martlet up --apply` use this type.
+/// The topics and users that Strimzi resource files declare, and the steps that apply them to a cluster: plan,
+/// validate, obtain the user's confirmation, execute and verify. `martlet apply` and `martlet up --apply` use this
+/// type.
 package struct DeclaredResources: Sendable {
     /// The exit code of a dry run whose plan has changes. An error has the exit code 1.
     static let driftExitCode: Int32 = 2
-    /// How often the cluster is read after the changes, until it matches the files, and the pause between two attempts.
+    /// The maximum number of times that the tool reads the cluster to verify the applied changes, and the pause between
+    /// two attempts.
     private static let verification = (attempts: 80, pause: Duration.milliseconds(250))
 
     struct Options: Sendable {
@@ -39,8 +41,8 @@ package struct DeclaredResources: Sendable {
 
     var isEmpty: Bool { declarations.topics.isEmpty && declarations.users.isEmpty }
 
-    /// Applies the files without deleting anything, and prints the changes to standard error. Throws if a change needs
-    /// consent.
+    /// Applies the resource files without deleting anything, and prints the changes to standard error. Throws if a
+    /// change is risky and would need the user's confirmation.
     package func apply(to client: ClientConfiguration, runtime: ClientRuntime)
         async throws(ToolFailure)
     {
@@ -114,10 +116,11 @@ package struct DeclaredResources: Sendable {
         }
     }
 
-    /// Waits until a new plan is empty, because brokers learn of a change after the controller has accepted it.
+    /// Waits until the cluster matches the resource files, because brokers learn of a change only after the controller
+    /// has accepted it.
     ///
     /// - Throws: `failed` if the cluster still differs from the files. An unreadable cluster causes only a warning,
-    ///   because the plan may have changed this client's own password or rights.
+    ///   because the plan may have changed this client's own password or ACLs.
     private func verify(with admin: Admin, _ options: ResourcePlanner.Options)
         async throws(ToolFailure)
     {

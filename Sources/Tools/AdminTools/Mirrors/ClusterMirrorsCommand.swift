@@ -60,8 +60,9 @@ package enum ClusterMirrorsCommand: Tool {
     ]
     /// The default time limit of a command, which must cover the timeout of an open transaction.
     private static let defaultTimeoutMs: Int64 = 120_000
-    /// The shortest time limit of each request of a switch. `--timeout-ms` limits how long the source's producers are
-    /// blocked, and a low value must not also fail the request that cancels the switch.
+    /// The minimum timeout of each request during a planned switch to the destination cluster. `--timeout-ms` limits
+    /// how long the source's producers are blocked, and a low value must not also fail the request that cancels the
+    /// switch.
     private static let switchRequestTimeoutMin = Duration.seconds(60)
 
     package static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure)

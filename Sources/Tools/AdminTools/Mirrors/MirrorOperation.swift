@@ -29,11 +29,12 @@ struct MirrorOperation {
     }
 
     func run(_ action: ClusterMirrorAction) async throws(ToolFailure) -> Int32 {
-        // Describe the mirror first, because its warnings and the number of offsets beyond the cut are unavailable
-        // after the failover.
+        // Describe the mirror first, because its warnings and the number of records that the failover removes are
+        // unavailable afterwards.
         let isFailover = action == .stop || action == .switchOver
         let before = isFailover ? try await describe()?.mirrors.first : nil
-        // The operator needs the commands that undo the read-only configs before the switch sets these configs.
+        // Print a preview before the switch makes the source topics read-only, because the preview contains the
+        // commands that undo that step.
         if action == .switchOver {
             var preview = command
             preview.isDryRun = true
@@ -151,8 +152,9 @@ struct MirrorOperation {
         return reportFailures(of: topics)
     }
 
-    /// Cancels an unfinished switch by resuming the topics that are still switching. The brokers then make the source's
-    /// topics writable again. Returns the failure to report, or nil if no topic was still switching.
+    /// Cancels an unfinished planned switch to the destination cluster by resuming the topics that are still switching.
+    /// The brokers then make the source's topics writable again. Returns the failure to report, or nil if no topic was
+    /// still switching.
     private func cancelSwitch(of names: [Identifier]) async -> ToolFailure? {
         do {
             let mirror = try await describe()?.mirrors.first
@@ -175,8 +177,8 @@ struct MirrorOperation {
         }
     }
 
-    /// Waits up to `quietPeriod` until the source has confirmed the logs of resumed topics, or until a topic has failed
-    /// again. Returns the topics, and warns of each topic that is not being copied yet.
+    /// Waits up to `quietPeriod` until the resumed topics are being copied from the source cluster again, or until a
+    /// topic has failed again. Returns the topics, and prints a warning for each topic that is not being copied yet.
     private func waitForSource(of resumed: [Topic]) async throws(ToolFailure) -> [Topic] {
         let (start, names) = (await admin.wallTime(), Set(resumed.map(\.name)))
         while true {
@@ -217,8 +219,8 @@ struct MirrorOperation {
         }
     }
 
-    /// Waits until the selected topics are in a final phase, and all live brokers have applied the revision with that
-    /// phase. Returns the selected topics.
+    /// Waits until `isFinal` accepts the phase of each selected topic, and all live brokers have applied that state of
+    /// the mirror. Returns the selected topics.
     private func wait(
         for result: ClusterMirrorResult, until isFinal: (MirrorPhase) -> Bool = { _ in true }
     )

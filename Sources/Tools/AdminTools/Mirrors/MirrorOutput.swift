@@ -46,7 +46,8 @@ enum MirrorOutput {
             + mirror.warnings.map { "Warning: \($0)" }
     }
 
-    /// Returns the preview of a failover.
+    /// Returns the lines that preview a failover. For each partition, they show the offset at which the log would end
+    /// and the numbers of offsets that would be lost.
     static func failover(of mirror: Mirror) -> [String] {
         let rows = mirror.topics.flatMap { topic in
             topic.partitions.map {
@@ -62,7 +63,8 @@ enum MirrorOutput {
         return table(header, rows)
     }
 
-    /// Returns the result of a failover. `before` is the state of the topics shortly before the failover.
+    /// Returns one line for each topic after a failover, with the time up to which the topic has the source's records.
+    /// `before` is the state of the mirror shortly before the failover.
     static func cuts(of topics: [ClusterMirrorResult.Topic], before: Mirror) -> [String] {
         topics.map { topic in
             let earlier = before.topics.first { $0.name == topic.name }

@@ -7,7 +7,7 @@ internal import Records
 ///
 /// Replicas compact independently, so they may have different records. Their views must be equal nevertheless.
 struct CommittedView {
-    /// A record that is part of one replica's view, but not of another replica's view.
+    /// A record that a `read_committed` consumer would see on one replica, but not on another replica.
     struct Mismatch: Hashable {
         let offset: Offset
         /// True if the record begins a transaction without a marker. False if it is the latest value of its key.
@@ -37,7 +37,7 @@ struct CommittedView {
         self.keyHashes = keyHashes
     }
 
-    /// The number of entries that the view holds in memory.
+    /// The number of keys, open transactions and uncommitted records that this value holds in memory.
     var count: Int { open.values.reduce(committed.count) { $0 + 1 + $1.records.count } }
 
     /// Applies the replica's next batch.
@@ -66,7 +66,7 @@ struct CommittedView {
         }
     }
 
-    /// Returns the values and the open transactions of this view that `other` does not have.
+    /// Returns the latest values and the open transactions that this replica has and the replica `other` does not have.
     func mismatches(with other: CommittedView) -> [Mismatch] {
         let values = committed.filter { hash, record in
             !record.isTombstone && other.committed[hash]?.offset != record.offset

@@ -7,8 +7,8 @@ internal import Records
 /// `pendingFetches` lists and passes it to `add`.
 ///
 /// Replicas of an uncompacted log are byte-identical, so whole batches are compared. Each replica compacts its log
-/// independently, so a compacted log is compared record by record, and a replica may lack records that another has.
-/// `CommittedView` checks that such a replica still gives consumers the same state.
+/// independently, so a compacted log is compared record by record, and a replica may lack records that another replica
+/// has. `CommittedView` checks that such a replica still gives consumers the same state.
 struct ReplicaComparison {
     /// A summary of a batch or a record that is used to compare replicas. It must be equal on all replicas.
     struct Fingerprint: Hashable, Sendable {

@@ -13,7 +13,7 @@ extension ReplicaVerification {
     /// The maximum number of keys in memory for one replica. The tool reads a log with more keys in several passes.
     private static let keysMax = 4_000_000
 
-    /// A record that is part of the `CommittedView` of `replica`, but not of the view of `other`.
+    /// A record that a `read_committed` consumer would see on `replica`, but not on `other`.
     private struct ViewDifference: Hashable {
         let replica: BrokerID
         let other: BrokerID
@@ -31,7 +31,8 @@ extension ReplicaVerification {
         }
     }
 
-    /// Describes the first difference between the replicas' views of a compacted log. Returns nil if there is none.
+    /// Compares the state that a `read_committed` consumer would build from each replica of a compacted log. Returns a
+    /// description of the first difference, or nil if there is none.
     func compareViews(_ plan: PartitionTarget) async throws(ReadFailure) -> String? {
         guard plan.isCompacted, plan.replicas.count > 1 else { return nil }
         var pending = [0...UInt64.max]
@@ -50,7 +51,8 @@ extension ReplicaVerification {
         return nil
     }
 
-    /// Compares the view of each replica with the view of the first replica. Returns nil if a view has too many keys.
+    /// Compares the latest committed value of each key in the hash range `hashes` between the first replica and each
+    /// other replica. Returns nil if a replica has too many keys in that range to fit in memory.
     private func viewDifferences(_ plan: PartitionTarget, _ hashes: ClosedRange<UInt64>)
         async throws(ReadFailure) -> Set<ViewDifference>?
     {
@@ -93,8 +95,8 @@ extension ReplicaVerification {
                     throw ReadFailure(replica: replica, cause: cause)
                 }
             }
-            // Stop splitting at a minimum range of hashes, because splitting does not reduce the number of open
-            // transactions in the view.
+            // If there are too many keys, return nil so that the caller splits the range of key hashes. A very small
+            // range is not split further, because splitting does not reduce the number of open transactions.
             if view.count > Self.keysMax, hashes.upperBound - hashes.lowerBound > 1 << 48 {
                 return nil
             }

@@ -3,12 +3,13 @@ internal import RemoteStorage
 internal import TieredBucket
 internal import ToolKit
 
-/// The topics of a bucket that `martlet tiered-storage attach` creates, and the reasons why the command must stop.
+/// The plan of `martlet tiered-storage attach`: the topics to recreate from the segments in a bucket, and any problems
+/// that prevent the command from proceeding.
 struct AttachmentPlan {
     private(set) var attachments: [TopicAttachment] = []
     /// The lines of output that list the offsets of each partition and the skipped topics.
     private(set) var report: [String] = []
-    /// The reasons why nothing may be attached, each with its remedy.
+    /// The problems that prevent the command from recreating any topic from the bucket, each with its remedy.
     private(set) var obstacles: [String] = []
 
     /// - Parameters:
@@ -56,8 +57,9 @@ struct AttachmentPlan {
 }
 
 extension Bucket {
-    /// Reads the state with which each partition of a topic would continue, and returns one sentence for each partition
-    /// whose state is damaged. Such a partition would never get a leader. This method downloads no records.
+    /// Reads the leader epochs and the producer state of each partition's last remote segment, and returns one message
+    /// for each partition in which that data is damaged. Such a partition would never get a leader. This method
+    /// downloads no records.
     func findDamageInLastSegments(of topic: StoredTopic) async throws(ToolFailure) -> [String] {
         var damage: [String] = []
         for (_, segments) in topic.partitions(where: { !$0.listed.isDeleted }) {

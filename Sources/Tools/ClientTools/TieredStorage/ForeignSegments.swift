@@ -6,8 +6,8 @@ internal import RemoteStorage
 internal import TieredBucket
 internal import ToolKit
 
-/// The step of a take-over that protects this cluster's records from the segments of the former owner
-/// (docs/design/tiered-storage.md).
+/// The step of `martlet tiered-storage take-over` that protects this cluster's records from the segments that the
+/// bucket's former owner has uploaded (docs/design/tiered-storage.md).
 ///
 /// Two clusters that continue the same state of a bucket can use the same offsets and leader epochs for different
 /// records. A restarted leader would mistake the other cluster's segments for its own lost uploads.
@@ -17,8 +17,8 @@ struct ForeignSegments {
     let client: ClientConfiguration
     let host: ToolContext
 
-    /// Records a segment as foreign if this cluster has not indexed it and it could replace this cluster's records. The
-    /// former owner must already be fenced.
+    /// Marks a segment in the bucket as belonging to another cluster if this cluster's remote log metadata lacks the
+    /// segment and the segment could replace this cluster's records. The bucket's former owner must already be fenced.
     func record() async throws(ToolFailure) {
         let topics = try await requireSuccess(await admin.listTopics())
         guard topics.contains(where: { $0.name == RemoteLogMetadataTopic.name }) else { return }

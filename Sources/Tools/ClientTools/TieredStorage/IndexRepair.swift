@@ -14,11 +14,12 @@ struct IndexRepair {
     let admin: Admin
     let client: ClientConfiguration
     let host: ToolContext
-    /// The metadata, which must have been read after the bucket was listed.
+    /// The contents of `__remote_log_metadata`, which must have been read after the bucket was listed.
     let catalog: RemoteLogCatalog
     let isDryRun: Bool
 
-    /// Returns the listed segments that the metadata records neither as completely uploaded nor as deleted.
+    /// Returns the segments in the bucket that `__remote_log_metadata` records neither as completely uploaded nor as
+    /// deleted.
     func unindexedSegments(in inventory: BucketInventory) -> [ListedSegment] {
         var indexed = catalog.deletedSegments
         for key in catalog.cache.partitions {
@@ -28,9 +29,11 @@ struct IndexRepair {
         return inventory.segments.filter { !indexed.contains($0.name.segmentID) }
     }
 
-    /// Returns the segments that the repair adds: the segments that fill `gaps`, and the segments whose deletion the
-    /// owner must complete. The other segments are not needed, because their records are in the leader's local log or
-    /// below the log start offset. A deletion is never completed for a segment whose offsets the log lacks.
+    /// Returns the segments that the repair adds to the remote log metadata.
+    ///
+    /// The result has the segments that cover the missing offsets in `gaps`. It also has the segments that are marked
+    /// as deleted, so that the brokers complete their deletion, unless such a segment overlaps a gap. The other
+    /// segments are not needed, because their records are in the leader's local log or below the log start offset.
     static func selected(among unindexed: [StoredTopic.Segment], gaps: [Range<Offset>])
         -> [StoredTopic.Segment]
     {

@@ -8,9 +8,10 @@ internal import RemoteStorage
 internal import TieredBucket
 internal import ToolKit
 
-/// A tool's view of the owner of a bucket's prefix (docs/design/tiered-storage.md).
+/// The operations with which a tool reads and changes which cluster owns a key prefix in the tiered storage bucket
+/// (docs/design/tiered-storage.md).
 struct PrefixOwnership {
-    /// The time within which a write of the owner object by the former owner is expected to reach the store.
+    /// How long the tool waits for an in-flight write of the bucket's former owner to reach the object store.
     private static let settlingTime = Duration.seconds(2)
     private static let attemptsMax = 3
     private static let allBrokers = ConfigResource(.broker, "")
@@ -21,7 +22,8 @@ struct PrefixOwnership {
 
     private var url: String { bucket.manager.store.url }
 
-    /// Returns the owner object, or nil if no cluster has claimed the prefix.
+    /// Reads the object that names the cluster that owns the key prefix. Returns nil if no cluster has claimed the
+    /// prefix.
     func readOwner() async throws(ToolFailure) -> BucketOwner? {
         do {
             let content = try await bucket.request {
@@ -62,7 +64,7 @@ struct PrefixOwnership {
         )
     }
 
-    /// Returns true if the owner object names this cluster, and the cluster may change the bucket.
+    /// Returns true if this cluster is the recorded owner of the key prefix, and may change the bucket.
     func isOwner() async throws(ToolFailure) -> Bool {
         guard let owner = try await readOwner() else { return false }
         return try await denial(by: owner) == nil
@@ -73,14 +75,15 @@ struct PrefixOwnership {
         try await change(.set(BucketOwner.readOnlyConfigName, "true"))
     }
 
-    /// Makes the cluster the owner, and fences the former owner.
+    /// Makes this cluster the owner of the key prefix in the bucket, and fences the former owner.
     func takeOver(recording foreignSegments: ForeignSegments) async throws(ToolFailure) {
         let entropy = try host.runtime().entropy
         let token = UUID.random { entropy.next() }.description
         var owner = BucketOwner(
             clusterID: try await requireSuccess(await admin.describeCluster()).clusterID)
         owner.token = token
-        // The brokers must know the token before the store has it. They add their addresses to the object later.
+        // Add the ownership token to the cluster config before writing it to the bucket, so that the brokers already
+        // know it. The brokers add their addresses to the owner object later.
         try await change(.append(BucketOwner.tokensConfigName, token))
         // Retry, because a write of the former owner that was in flight can undo the take-over.
         for attempt in 1...Self.attemptsMax {

@@ -9,10 +9,10 @@ internal import Synchronization
 internal import TieredBucket
 internal import ToolKit
 
-/// The copying of deleted segments, which are still in their grace period, to the keys of a new topic
-/// (docs/design/tiered-storage.md).
+/// Recovers deleted remote segments that are still in their grace period, by copying their objects to the keys of a new
+/// topic (docs/design/tiered-storage.md).
 struct SegmentUndeletion {
-    /// The content of an upload that is downloaded from another key.
+    /// The source of an upload that copies an object, by downloading it piece by piece from another key.
     private final class DownloadedContent: ObjectContent {
         private static let pieceBytes: Int64 = 8 << 20
 

@@ -75,7 +75,7 @@ package enum TieredStorageCommand: Tool {
     }
 
     private struct Run {
-        /// The maximum number of foreign objects that are named.
+        /// The maximum number of unrecognized objects in the bucket that the output lists by key.
         private static let foreignKeysMax = 20
 
         let arguments: Arguments
@@ -126,8 +126,9 @@ package enum TieredStorageCommand: Tool {
         /// Reads the manifests of the selected topics, and omits the segments that conflict with other segments.
         ///
         /// - Parameters:
-        ///   - areDeleted: Whether the caller uses the segments with a deletion mark, instead of the other segments.
-        ///   - catalog: The index, whose segments take precedence in a conflict.
+        ///   - areDeleted: Whether the caller uses the segments that are marked as deleted, instead of the other
+        ///     segments.
+        ///   - catalog: The remote log metadata, whose segments take precedence in a conflict.
         private func readSelectedTopics(
             of segments: [ListedSegment], areDeleted: Bool = false,
             catalog: RemoteLogCatalog = RemoteLogCatalog()
@@ -166,7 +167,8 @@ package enum TieredStorageCommand: Tool {
             )
         }
 
-        /// Returns true if the index then covers the remote offsets of all selected topics.
+        /// Rebuilds missing entries of `__remote_log_metadata` from the bucket. Returns true if the metadata then
+        /// covers the remote offsets of all selected topics.
         func repair() async throws(ToolFailure) -> Bool {
             let inventory = try await listBucket()
             let existing = try await requireSuccess(await admin.listTopics())
@@ -201,7 +203,8 @@ package enum TieredStorageCommand: Tool {
             return isComplete
         }
 
-        /// Returns true unless a damaged or ambiguous topic has prevented the attachment.
+        /// Recreates the selected topics from their segments in the bucket. Returns false if a damaged or ambiguous
+        /// topic has prevented that.
         func attach() async throws(ToolFailure) -> Bool {
             var stored = try await readSelectedTopics(of: listBucket().segments)
             for index in stored.indices {
@@ -233,7 +236,8 @@ package enum TieredStorageCommand: Tool {
                     "This cluster owns \(bucket.manager.store.url), so it cannot attach it read-only. Use --as-owner."
                 )
             }
-            // The take-over is the last step, so that the former owner keeps the bucket if a topic cannot be attached.
+            // Keep the bucket read-only for now. Ownership is taken over last, so that the former owner keeps the
+            // bucket if a topic cannot be recreated.
             if !isOwner { try await ownership.makeReadOnly() }
             do throws(ToolFailure) {
                 try await create(plan.attachments)

@@ -8,15 +8,16 @@ internal import ToolKit
 internal import Wire
 internal import WireMessages
 
-/// The creation of a topic that continues its segments in a bucket (docs/design/tiered-storage.md). The partitions'
-/// leaders index the segments themselves.
+/// Creates a topic on top of its existing segments in a tiered storage bucket (docs/design/tiered-storage.md). The
+/// partitions' leaders then add these segments to the remote log metadata themselves.
 struct TopicAttachment {
     /// The distance between the last leader epoch in the bucket and the topic's first epoch. The distance is large so
     /// that a former owner that is still running does not reach the epochs of this cluster's records.
     private static let epochGap: Int32 = 100_000
     private static let indexingTimeout = Duration.minutes(10)
     private static let pollInterval = Duration.milliseconds(200)
-    /// The configs of an attached topic. The bucket does not store the original configs, so retention is unlimited.
+    /// The configs of a topic that is recreated from the bucket. The bucket does not store the original configs, so
+    /// retention is unlimited.
     private static let configs = [
         ConfigSetting("remote.storage.enable", "true"), ConfigSetting("cleanup.policy", "delete"),
         ConfigSetting("retention.ms", "-1"), ConfigSetting("retention.bytes", "-1"),
@@ -27,13 +28,15 @@ struct TopicAttachment {
     let id: TopicID
     /// The offsets of each partition that has segments, with the lowest partition first.
     private(set) var partitions: [(number: Int32, offsets: Range<Offset>)] = []
-    /// One sentence for each range of offsets that lies between two segments.
+    /// One message for each range of offsets that is missing between two remote segments.
     private(set) var gaps: [String] = []
     /// The lowest partition count for the attached topic. It covers every partition that has objects in the bucket,
     /// even if the partition has no intact segment.
     var partitionCountMin: Int32 = 1
     private let lastEpoch: LeaderEpoch
 
+    /// Describes a topic from its segments in the bucket.
+    ///
     /// - Parameter partitions: The segments of each partition, in ascending order of start offset.
     init(
         name: Identifier, id: TopicID,
@@ -92,7 +95,8 @@ struct TopicAttachment {
         }
     }
 
-    /// Waits until each partition continues after its last segment.
+    /// Waits until the leader of each partition has discovered the remote segments, so that its log ends after the last
+    /// segment.
     func waitUntilReadable(using admin: Admin) async throws(ToolFailure) {
         let deadline = SystemClock.monotonic() + Self.indexingTimeout
         var waiting = Dictionary(

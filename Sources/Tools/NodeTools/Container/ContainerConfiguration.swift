@@ -7,8 +7,8 @@ internal import ToolKit
 /// (docs/design/tools-and-console.md).
 ///
 /// Variables take precedence over a mounted `server.properties`. Without a mounted file, every key that no variable
-/// sets gets a default with which a single node starts. Unlike in Apache's image, one variable does not remove the
-/// other defaults. A file without keys counts as no file.
+/// sets gets a default with which a single node starts. Unlike in Apache's image, setting one variable does not discard
+/// the defaults of the other keys. A file without keys counts as no file.
 struct ContainerConfiguration {
     let environment: ContainerEnvironment
     let host: ContainerHost

@@ -7,8 +7,8 @@ internal import ToolKit
 
 /// A startup check that a broker is the only broker of its ZooKeeper ensemble (docs/design/tools-and-console.md).
 ///
-/// A container cannot see the other services of its compose file. Brokers that Kafka would have joined into one cluster
-/// share a ZooKeeper, however. The first broker creates a znode there, and every other broker finds it and exits.
+/// A container cannot see the other services of its compose file. However, brokers that would form one Kafka cluster
+/// share a ZooKeeper ensemble. The first broker creates a znode there, and every other broker finds it and exits.
 struct ZooKeeperSingleBrokerGuard: Hashable, Sendable {
     /// How long to wait for a ZooKeeper on another host that exists but does not respond yet.
     static let startupTimeout = Duration.seconds(20)

@@ -44,7 +44,8 @@ package enum DoctorCommand: Tool {
                 ])
             report.metadataSummary = snapshot.metadataSummary
             report.metadataAgeMs = snapshot.metadataAge?.inMilliseconds
-            // During an outage, the checklist would only delay the report and distract from its errors.
+            // Skip the production checklist during an outage, because it would only delay the report and distract from
+            // the errors.
             if HealthVerdict(report.findings) != .unavailable {
                 let inspector = ProductionInspector(client: client, runtime: try host.runtime())
                 let observed = await inspector.inspect(snapshot, until: deadline)

@@ -7,8 +7,8 @@ internal import Platform
 internal import Ports
 internal import TextFormats
 
-/// The collector of the observations that only the production checklist needs: the brokers' configs and the status of
-/// the backup.
+/// The collector of the data that only the production checklist of `martlet doctor` needs: the brokers' configs and the
+/// status of the backup.
 struct ProductionInspector: Sendable {
     /// The timeout for the configs of a broker, and for the status of the backup.
     private static let responseTimeout = Duration.seconds(5)
@@ -16,7 +16,8 @@ struct ProductionInspector: Sendable {
     let client: ClientConfiguration
     let runtime: ClientRuntime
 
-    /// Queries the reachable brokers of `snapshot`, and then the backup that these brokers name.
+    /// Requests the configs of the reachable brokers in `snapshot`, and then the status of the backup that these
+    /// configs refer to.
     func inspect(_ snapshot: ClusterSnapshot, until deadline: Instant) async
         -> ProductionObservations
     {

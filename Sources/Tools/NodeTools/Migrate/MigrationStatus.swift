@@ -39,7 +39,7 @@ struct MigrationStatus: Sendable {
     let listsAllNodes: Bool
 
     /// - Parameters:
-    ///   - acceptsDowntime: If true, the status omits the obstacles that waiting does not remove.
+    ///   - acceptsDowntime: If true, the status ignores the reasons against a stop that waiting cannot resolve.
     ///   - lostNodes: The nodes that will not return.
     init(
         _ observation: MigrationObserver.Observation, acceptsDowntime: Bool = false,

@@ -32,7 +32,8 @@ package enum SafeToStopCommand: Tool {
     /// The longest time without a progress line while the reasons for waiting do not change.
     private static let progressInterval = Duration.seconds(10)
 
-    /// Exits with a `MigrationStatus.Verdict`, or with 1 if the cluster could not be inspected.
+    /// Runs the command. The exit code is the raw value of a `MigrationStatus.Verdict`, or 1 if the cluster could not
+    /// be inspected.
     package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {

@@ -28,9 +28,10 @@ struct GroupLags: Sendable {
 
     /// The groups, sorted by descending lag.
     var groups: [Group] = []
-    /// The errors of the requests for groups and their offsets.
+    /// The errors that occurred when the tool requested the groups and their committed offsets.
     var failures: [String] = []
-    /// The other reasons why groups may be missing from the result: a limit, or a broker that was not reached.
+    /// The reasons other than request errors why groups may be missing from the result: a limit was reached, or a
+    /// broker was unreachable.
     var omissions: [String] = []
 
     /// All reasons why groups may be missing from the result.

@@ -27,7 +27,8 @@ extension StatusReport {
             + (rest > 0 ? ["... and \(rest) more (see martlet doctor)"] : [])
     }
 
-    /// The notes about set-aside records. The list is empty if the nodes know that none of these records were lost.
+    /// The informational findings about records that brokers have set aside instead of deleting them. The list is empty
+    /// if the nodes know that no data was lost.
     private var setAsideNotes: [HealthFinding] {
         let summaries = observed.observedNodes.flatMap(\.setAside)
         return summaries.allSatisfy { $0.impact == "no-loss" }

@@ -116,7 +116,8 @@ struct StatusReport: Sendable {
         }
     }
 
-    /// Returns the partitions that the findings name, and the partitions that a reassignment is copying.
+    /// Returns the partitions to list in the status: those that a health finding mentions, and those that are being
+    /// reassigned.
     private static func partitions(_ snapshot: ClusterSnapshot, _ health: HealthReport)
         -> [Partition]
     {

@@ -11,8 +11,8 @@ internal import ToolKit
 
 /// The security settings with which a client connects to a `martlet up` cluster.
 ///
-/// A client connects as the nodes connect to each other. The settings therefore derive from the first node's
-/// configuration, and are correct both for generated credentials and for credentials from `--override`.
+/// A client uses the same security settings as the nodes use among themselves. The settings therefore derive from the
+/// first node's configuration, and are correct both for generated credentials and for credentials from `--override`.
 struct LocalClusterAccess: Sendable {
     private static let trustSettings = [
         "ssl.truststore.type", "ssl.truststore.location", "ssl.truststore.password",
@@ -30,7 +30,7 @@ struct LocalClusterAccess: Sendable {
     private var file: String?
 
     /// Derives the settings, and writes them to `client.properties` in the cluster's directory. The file is omitted if
-    /// it would leave the user's own credentials from `--override` in a lasting directory.
+    /// it would leave the user's own credentials from `--override` in a directory that is not temporary.
     init(_ plan: LocalClusterLayout, overrides: [String], on host: ToolContext) throws(ToolFailure)
     {
         var nodeProperties = try host.properties(ofFile: plan.nodes[0].configuration)
@@ -41,7 +41,8 @@ struct LocalClusterAccess: Sendable {
                 try JavaOptions.applyJAASFile(try ConfigVariableResolver.resolve(nodeProperties)),
                 hostName: LocalHost.canonicalName)
         } catch {
-            // The node rejects the same configuration at its start, and `martlet up` reports that failure.
+            // Ignore the invalid configuration here. The node rejects it at startup, and `martlet up` reports that
+            // failure.
             return
         }
         properties = Self.clientProperties(of: node)
@@ -82,7 +83,7 @@ struct LocalClusterAccess: Sendable {
         return values.compactMap { name, value in value.map { (name, $0) } }
     }
 
-    /// Returns the configuration of a client of one site.
+    /// Returns the client configuration for one of the clusters (sites) that `martlet up` runs.
     func client(of site: LocalClusterLayout) -> ClientConfiguration {
         var client = securedClient
         client.bootstrapServers = site.servers
@@ -99,7 +100,8 @@ struct LocalClusterAccess: Sendable {
         } catch { return [:] }
     }
 
-    /// The member `security` of a test fixture's line of JSON, which is null for a plaintext listener.
+    /// The value of the key `security` in the JSON that `martlet up --fixture` prints. The value is null for a
+    /// plaintext listener.
     var document: JSONValue {
         guard let security = value(of: "security.protocol") else { return .null }
         let isPEM = value(of: "ssl.truststore.type") == "PEM"

@@ -21,12 +21,13 @@ extension LocalClusterLayout {
     private static let scramMechanisms = ["SCRAM-SHA-256", "SCRAM-SHA-512"]
     private static let certificateValidityDays: Int32 = 3_650
 
-    /// Returns the options of `martlet up` that select a security protocol, each after a space.
+    /// Returns the command-line options of `martlet up` that select `security`, such as ` --sasl --tls`. Each option
+    /// has a leading space.
     static func options(for security: SecurityProtocol) -> String {
         (security.usesSASL ? " --sasl" : "") + (security.isEncrypted ? " --tls" : "")
     }
 
-    /// Generates the password and writes the certificates, as far as the security protocol needs them.
+    /// Generates a password if the security protocol uses SASL, and writes certificates if it uses TLS.
     func generateCredentials(
         _ host: ToolContext, entropy: any RandomSource
     ) throws(ToolFailure) -> GeneratedCredentials {

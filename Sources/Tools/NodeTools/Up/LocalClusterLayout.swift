@@ -33,7 +33,7 @@ struct LocalClusterLayout: Sendable {
     let basePort: UInt16
     private(set) var registryPort: UInt16
     let directory: String
-    /// The nodes of all sites.
+    /// The nodes of all clusters (sites) that `martlet up` runs.
     private(set) var nodes: [Node]
     private(set) var siteCount = 1
     /// The security protocol of the client listeners, which `--sasl` and `--tls` select.
@@ -43,15 +43,15 @@ struct LocalClusterLayout: Sendable {
     /// The highest node ID. The limit exists because the user kills or restarts a node by pressing its digit.
     static let nodeIDMax = 9
 
-    /// The number of nodes of each site.
+    /// The number of nodes in each cluster (site).
     var nodeCount: Int { nodes.count / siteCount }
     /// True for the cluster of `martlet up --fixture`.
     var isFixture: Bool { basePort == 0 }
     /// The host of the client and controller listeners.
     var hostName: String { isFixture ? Self.loopbackAddress : "localhost" }
 
-    /// The host of the HTTP listeners, and of all listeners of a test fixture. The name `localhost` can have several
-    /// addresses, and a port that the kernel chooses is free on only one of them.
+    /// The host of the HTTP listeners, and of all listeners of a test fixture. The address is numeric because
+    /// `localhost` can resolve to several addresses, and a port that the kernel chooses is free on only one of them.
     static let loopbackAddress = "127.0.0.1"
 
     static let controllerPortDistance: UInt16 = 1_000
@@ -91,7 +91,8 @@ struct LocalClusterLayout: Sendable {
         self.nodes = nodes
     }
 
-    /// The layout of each site's cluster. The registry of the second site has the port below the first registry's port.
+    /// The separate layout of each cluster (site). The schema registry of the second cluster uses the port below the
+    /// first registry's port.
     var sites: [LocalClusterLayout] {
         (0..<siteCount).map { index in
             var site = self

@@ -37,7 +37,8 @@ struct LocalClusterSupervisor {
     /// The exit code of a process that received SIGKILL.
     private static let killedCode: Int32 = 137
 
-    /// The resources that are applied to the first site before the start is announced.
+    /// The topics and users from `--apply`, which are created in the first cluster before `martlet up` reports that it
+    /// is ready.
     var resources: DeclaredResources?
 
     private let plan: LocalClusterLayout
@@ -47,14 +48,14 @@ struct LocalClusterSupervisor {
     private let overrides: [String]
     private let host: ToolContext
     private let runtime: ClientRuntime
-    /// The schema registry of each site.
+    /// The schema registry of each cluster (site).
     private let registries: [LocalSchemaRegistry]
     private let events = AsyncStream.makeStream(of: Event.self)
     /// The ID of the process that started `martlet up`. A test fixture ends when that process exits.
     private let parent: Int32
     private let launched = SystemClock.monotonic()
     private var nodes: [Int32: NodeState] = [:]
-    /// The observed state of each site.
+    /// For each cluster (site), the tracker that detects changes of the controller and of the partition leaders.
     private var changes: [ClusterChangeTracker]
     private var keyboard: KeyPressReader?
     private var clusterWatches: [Task<Void, Never>] = []
@@ -168,7 +169,8 @@ struct LocalClusterSupervisor {
         }
     }
 
-    /// Polls for request files, and for the exit of a test fixture's parent process.
+    /// Polls for the files with which commands such as `martlet up --kill` request an action. For a test fixture, also
+    /// polls whether the parent process has exited.
     private func watchRequests() -> Task<Void, Never> {
         Task { [feed = events.continuation, plan, host, parent] in
             while await pause(for: NodeControlRequest.pollInterval) {
@@ -225,7 +227,8 @@ struct LocalClusterSupervisor {
         }
     }
 
-    /// Handles a request for a node. The request file is kept until the node is in the requested state.
+    /// Kills, starts, freezes or resumes a node, as another `martlet up` command has requested. The request file is
+    /// kept until the node is in the requested state.
     private mutating func perform(
         _ request: NodeControlRequest, on node: LocalClusterLayout.Node
     ) async throws(ToolFailure) {
@@ -247,7 +250,8 @@ struct LocalClusterSupervisor {
     private mutating func exited(_ node: LocalClusterLayout.Node, code: Int32) {
         let wasKilledHere = if case .killing = nodes[node.id] { true } else { false }
         nodes[node.id] = .exited(code: code)
-        // A user may kill a node from another terminal. In a test fixture, that signal counts as a crash.
+        // A SIGKILL is not a failure, because a user may kill a node from another terminal. In a test fixture, a
+        // SIGKILL that this process has not sent counts as a crash.
         let isKilled = code == Self.killedCode && (wasKilledHere || !isStopping && !plan.isFixture)
         if code != 0, !isKilled {
             exitCode = ExitCode.failure
@@ -336,7 +340,8 @@ struct LocalClusterSupervisor {
         }
     }
 
-    /// Returns the start of a line about one site, which is empty if there is only one site.
+    /// Returns the prefix, such as "site a: ", for output about one of two clusters. The prefix is empty if there is
+    /// only one cluster.
     private func prefix(ofSite site: Int) -> String {
         plan.siteCount == 1 ? "" : "site \(LocalClusterLayout.siteNames[site]): "
     }
@@ -362,7 +367,8 @@ struct LocalClusterSupervisor {
         host.output.progress([document.rendered])
     }
 
-    /// Prints lines for a user. The standard output of a test fixture is reserved for its line of JSON.
+    /// Prints lines for an interactive user. Prints nothing for a test fixture, whose standard output is reserved for
+    /// one line of JSON.
     private func show(_ lines: [String]) {
         if !plan.isFixture { host.output.progress(lines) }
     }

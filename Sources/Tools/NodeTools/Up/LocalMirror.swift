@@ -6,7 +6,8 @@ internal import Platform
 internal import Ports
 internal import ToolKit
 
-/// The mirror of `martlet up --sites 2`, with which site b copies all topics of site a (decision 0441).
+/// The cluster mirror of `martlet up --sites 2`, with which the second local cluster (site b) copies all topics of the
+/// first cluster (site a) (decision 0441).
 struct LocalMirror {
     private static let name: Identifier = "dr"
     private static let timeout = Duration.seconds(20)
@@ -18,7 +19,7 @@ struct LocalMirror {
     private let destination: LocalClusterLayout
     private let access: LocalClusterAccess
 
-    /// Returns nil if the layout has only one site.
+    /// Describes the mirror between the two local clusters. Returns nil if `martlet up` runs only one cluster.
     init?(_ plan: LocalClusterLayout, _ access: LocalClusterAccess) {
         let sites = plan.sites
         guard sites.count == 2 else { return nil }
@@ -26,8 +27,8 @@ struct LocalMirror {
         self.access = access
     }
 
-    /// Creates the mirror at the first start of the sites, and returns the lines to print. A later start changes
-    /// nothing, because the user may have failed over or deleted the mirror.
+    /// Creates the mirror when the two local clusters start for the first time, and returns the lines to print. A later
+    /// start changes nothing, because the user may have failed over or deleted the mirror.
     func create(on host: ToolContext, _ runtime: ClientRuntime) async throws(ToolFailure)
         -> [String]
     {

@@ -61,7 +61,7 @@ enum NodeControlRequest: String, CaseIterable, Sendable {
         }
     }
 
-    /// The state of the node after the request.
+    /// The word that describes the node's state after this request has been carried out, for messages.
     private var outcome: String {
         switch self {
         case .kill: "stopped"

@@ -110,7 +110,8 @@ package enum UpCommand: Tool {
         }
     }
 
-    /// Returns the node, or the nodes of the site, that a flag such as `--kill` names.
+    /// Returns the IDs of the nodes that a flag such as `--kill` selects. The flag's value is a node ID, or the name of
+    /// a whole cluster (site).
     private static func nodeIDs(
         for request: NodeControlRequest, _ arguments: Arguments, in directory: String,
         on host: ToolContext
@@ -165,7 +166,8 @@ package enum UpCommand: Tool {
         _ plan: LocalClusterLayout, _ arguments: Arguments, _ runtime: ClientRuntime,
         on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
-        // The parent may exit while the files are being written, and this process then has another parent.
+        // Read the parent's process ID first. If the parent exits while the files are being written, this process gets
+        // another parent.
         let parent = HostProcess.parentID
         let program: String
         do { program = try HostProcess.executablePath() } catch {

@@ -46,7 +46,8 @@ struct AcceptLossCommand {
                     + "transactions whose markers they may contain. It cannot be undone. Nothing was changed. If no "
                     + "other replica and no backup has the records, add --yes.")
         }
-        // Only the broker itself can recover the other files of a log directory.
+        // Require a clean shutdown, because after a crash only the broker itself can recover the other files of the log
+        // directory.
         guard host.fileSystem.exists("\(directory.path)/\(CleanShutdownFile.name)") else {
             throw .failed(
                 "The node was not shut down cleanly. Start it, stop it with SIGTERM, and run this command again. "
@@ -72,7 +73,8 @@ struct AcceptLossCommand {
         }
     }
 
-    /// Makes the changed directory ready for Apache Kafka again. Martlet can start even if the guard has to stay.
+    /// Completes the files of the changed log directory, so that Apache Kafka can start on it again. If that fails,
+    /// this method prints the reason. Martlet can start in either case.
     private func handOver(_ changed: LogDirectory, among directories: RecoveryDirectories) {
         let logDirectories = directories.locked.filter { node.logDirectories.contains($0.path) }
         var handOver = OfflineHandOver(

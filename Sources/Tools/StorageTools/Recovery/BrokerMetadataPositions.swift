@@ -4,13 +4,14 @@ internal import Model
 /// with the copy of the metadata log from which a quorum is recovered. It performs no I/O.
 struct BrokerMetadataPositions {
     private var ends: [BrokerID: OffsetAndEpoch] = [:]
-    /// The reason why the latest attempt to query each broker failed. A position takes precedence over a failure.
+    /// The reason why the latest query of each broker failed. A failure is ignored if the broker has also reported its
+    /// metadata offset.
     private var failures: [BrokerID: String] = [:]
 
     /// All brokers that the probe has tried to query.
     var brokers: Set<BrokerID> { Set(ends.keys).union(failures.keys) }
 
-    /// The brokers that reported no position, in the order of their IDs.
+    /// The brokers that did not report their metadata offset, with the cause, sorted by broker ID.
     var unchecked: [(broker: BrokerID, cause: String)] {
         failures.filter { ends[$0.key] == nil }.sorted { $0.key < $1.key }
             .map { (broker: $0.key, cause: $0.value) }
@@ -31,7 +32,8 @@ struct BrokerMetadataPositions {
             .map { (broker: $0.key, end: $0.value) }
     }
 
-    /// Returns one phrase for each broker that compares the broker's metadata with a copy that ends at `end`.
+    /// Returns a description of each broker that states whether its metadata is newer than a copy of the metadata log
+    /// that ends at `end`.
     func comparison(with end: OffsetAndEpoch) -> [String] {
         let newerBrokers = Set(newer(than: end).map(\.broker))
         return brokers.sorted().map { broker in

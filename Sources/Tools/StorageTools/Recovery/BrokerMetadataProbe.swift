@@ -31,7 +31,8 @@ struct BrokerMetadataProbe {
     /// The settings of `--command-config` and `--bootstrap-server`, or nil if neither flag was given.
     let commandClient: ClientConfiguration?
 
-    /// Probes the registered brokers, the bootstrap servers, and then the further brokers that the responses name.
+    /// Queries how much metadata each broker has applied. Contacts the registered brokers, the bootstrap servers, and
+    /// then any further brokers that the responses list.
     func positions(
         of registered: [BrokerRegistration], bootstrapServers: [ServerAddress]
     ) async throws(ToolFailure) -> BrokerMetadataPositions {
@@ -86,7 +87,8 @@ struct BrokerMetadataProbe {
         return Target(broker: broker, client: client)
     }
 
-    /// Records the responses of the targets, and returns the brokers that the responses name at other addresses.
+    /// Queries `targets`, and records their metadata offsets in `positions`. Returns the brokers that the responses
+    /// list at addresses that have not been queried yet.
     private func probe(
         _ targets: [Target], _ runtime: ClientRuntime, into positions: inout BrokerMetadataPositions
     ) async -> [Target] {
@@ -147,8 +149,8 @@ struct BrokerMetadataProbe {
 }
 
 extension BrokerMetadataPositions {
-    /// Records the position in a DescribeCluster response. Returns false if the response has no position, as is the
-    /// case with Apache Kafka.
+    /// Records the broker's metadata offset and epoch from a DescribeCluster response. Returns false if the response
+    /// lacks these values, as with Apache Kafka.
     fileprivate mutating func record(_ response: DescribeClusterResponse) -> Bool {
         let fields = response.unknownTaggedFields
         guard let report = BrokerHealthReport(in: fields),

@@ -75,7 +75,8 @@ struct QuorumRecoveryPlan {
         }
     }
 
-    /// Throws if a running broker has applied metadata that the source lacks.
+    /// Throws if a running broker has applied newer metadata than the copy of the metadata log from which the quorum
+    /// would be recovered.
     func checkSourceIsNewest() throws(ToolFailure) {
         guard let newest = brokerPositions.newer(than: source.position).first else { return }
         let id = newest.broker.rawValue

@@ -103,7 +103,7 @@ struct RecoverQuorumCommand {
         }
     }
 
-    /// Returns the metadata positions of the other brokers.
+    /// Queries the offset and the epoch of the metadata that each of the other brokers has applied.
     private func probeBrokers(
         in image: MetadataImage, clusterID: String
     ) async throws(ToolFailure) -> BrokerMetadataPositions {

@@ -77,7 +77,7 @@ extension Flag {
         return flag
     }
 
-    /// Returns this flag as a flag that only the given actions accept.
+    /// Returns a copy of this flag that only the subcommands in `actions` accept.
     package func restricted(to actions: String...) -> Flag {
         var flag = self
         flag.actions = actions

@@ -60,7 +60,7 @@ extension ToolContext {
                 ? configuration.operationTimeout : Self.diagnosticConnectTimeout)
     }
 
-    /// Observes the whole cluster for the health model. If no server is reachable, the error names a remedy.
+    /// Collects the health data of the whole cluster. If no server is reachable, the thrown error suggests a remedy.
     package func inspectCluster(
         _ configuration: ClientConfiguration, using probe: ClusterProbe, _ arguments: Arguments,
         until deadline: Instant, readsTimestamps: Bool = false

@@ -128,7 +128,8 @@ struct ConnectorStatus {
             + errors + warnings
     }
 
-    /// The verification states of a capture connector's tables, or an empty array for other connectors.
+    /// The lines that show the verification state of each table of a change data capture connector. Empty for other
+    /// connectors.
     private var tableLines: [String] {
         let tables: [JSONValue] = tasks.flatMap { $0["tables"]?.array ?? [] }
         let rows = tables.map { table -> [String] in

@@ -6,12 +6,14 @@ internal import Model
 internal import Ports
 internal import SimulatedIO
 
-/// The part of a swarm run in which the production backup copies a `BankApplication` while brokers, the backup and the
-/// store fail. The production restore then restores the points, and `RestoreChecker` checks them.
+/// The backup workload of a randomized (swarm) simulation. The production backup code copies the topics of a
+/// `BankApplication` while brokers, the backup process and the object store fail. The production restore code then
+/// restores the restore points, and `RestoreChecker` checks the results.
 final class BackupWorkload: SwarmPart, @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
-    /// The number of restore points that a run with other features checks, besides the last point.
+    /// The number of restore points that are checked, besides the last restore point, if the run also tests other
+    /// features.
     private static let samplesMax = 6
     private static let timeout = Duration.seconds(120)
     private static let restoreDirectory = "/restored"
@@ -35,7 +37,7 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
     /// The logs that the cluster lost when it returned to a snapshot, and the time of that loss.
     private var lostHistory: (logs: [TopicPartition: RestoredLog], end: Timestamp)?
 
-    /// The transfers that the last restore point must contain.
+    /// The bank transfers that the last restore point must contain.
     private var requiredTransfers: Set<String> = []
     private var hasRequestedAccounts = false
 
@@ -71,12 +73,12 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
         _ name: Identifier, partitions: Int32, settings: [(String, String)] = [],
         then: @escaping () -> Void = {}
     ) {
-        // With two replicas, a slow disk delays the markers of some partitions but not of others.
+        // Use two replicas, so that a slow disk delays the transaction markers of only some partitions.
         admin.createTopic(
             name, partitionCount: partitions, replicationFactor: 2, settings: settings, then: then)
     }
 
-    /// Adds accounts in a new topic, once per run.
+    /// Occasionally creates a new topic with more bank accounts, at most once per run.
     func performRandomOperation() {
         guard !hasRequestedAccounts, cluster.isChosen(oneIn: 6) else { return }
         hasRequestedAccounts = true
@@ -93,7 +95,7 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
 
     func finish() { if !selection.has(.clusterRestore) { reportingErrors(checkPoints) } }
 
-    /// Waits for a restore point that follows the acknowledged transfers, and ends the backup.
+    /// Waits for a restore point that is later than all acknowledged bank transfers, and then stops the backup.
     private func awaitLastPoint() {
         cluster.time.advance(.seconds(1))
         requiredTransfers = bank.acknowledged
@@ -166,7 +168,8 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
     private func observeStoreAndDelayRequests() {
         var written: Set<String> = []
         store.onChange = { [unowned self] key, _ in
-            // The backup deletes each end pointer after it has written a newer end pointer.
+            // Objects must never be rewritten. End pointers are exempt, because the backup deletes each end pointer
+            // after it has written a newer end pointer.
             if ObjectName(endPointerKey: key) == nil, !written.insert(key).inserted {
                 report("objectsAreImmutable: \(key) changed")
             }
@@ -232,7 +235,8 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
         for (node, snapshot) in zip(cluster.nodes, snapshots) { node.restoreDisk(from: snapshot) }
         bank.acknowledged = acknowledged
         bank.start()
-        // If the backup is paused, the new logs grow beyond the end of its copy before it reads them again.
+        // Sometimes pause the backup, so that the new logs grow beyond the backed-up offsets before the backup reads
+        // them again.
         let (isPaused, isKilled) = (cluster.randomInt(0...3) > 0, cluster.randomInt(0...1) == 0)
         if isPaused { for backup in backups { backup.pause() } }
         healAndWait()

@@ -5,8 +5,8 @@ internal import Ports
 internal import Records
 internal import SimulatedIO
 
-/// The workload of backups and mirrors. Tellers move money between accounts in transactions, and an exactly-once
-/// auditor copies the committed entries to another topic.
+/// The simulated application whose topics the backups and mirrors copy. Transactional producers (tellers) move money
+/// between accounts, and an exactly-once consumer (the auditor) copies the committed entries to another topic.
 package final class BankApplication: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
@@ -26,21 +26,23 @@ package final class BankApplication: @unchecked Sendable {
     /// The transfers whose commit was acknowledged.
     package var acknowledged: Set<String> = []
     package var accounts = (0..<partitionCount).map { TopicPartition(ledger, $0) }
-    /// The transfers that a teller has decided to abort.
+    /// The bank transfers whose transactions the producer has decided to abort.
     package private(set) var aborted: Set<String> = []
     /// The number of the latest transfer, which is part of the transfer's name.
     package var transferCount = 0
-    /// The number in the name of the first teller.
+    /// The number in the name of the first transactional producer (teller).
     package var firstTeller = 0
-    /// If true, some transactions stay open for longer than the search for a cut.
+    /// If true, some transactions stay open for longer than the backup or the mirror searches for consistent end
+    /// offsets.
     package var hasLongTransfers = false
-    /// If true, the auditor pauses after each transaction, and commits offsets inside batches.
+    /// If true, the exactly-once consumer (the auditor) pauses after each transaction, and commits offsets that lie
+    /// inside batches.
     package var auditsSlowly = false
     var isStopped = false
     private let cluster: SimulatedCluster
     private var hosts: [SimulatedClientHost] = []
 
-    /// The longest pause of a teller, in milliseconds.
+    /// The longest pause of a transactional producer (teller), in milliseconds.
     private let pauseMax: Int
 
     package init(in cluster: SimulatedCluster, pauseMax: Int) {
@@ -177,7 +179,7 @@ package final class BankApplication: @unchecked Sendable {
                 return onFailure()
             }
             let next = { [self] in audit(from: consumer, to: producer, onFailure: onFailure) }
-            // A slow auditor leaves the last entry of each partition to a second transaction.
+            // In slow mode, process the last record of each partition in a second transaction.
             let lastOffsets =
                 auditsSlowly ? Dictionary(entries.map { ($0.partition, $0.offset) }) { $1 } : [:]
             let isLast = { (entry: Entry) in lastOffsets[entry.partition] == entry.offset }
@@ -195,7 +197,8 @@ package final class BankApplication: @unchecked Sendable {
 
     private typealias Entry = (partition: TopicPartition, offset: Offset)
 
-    /// Writes the auditor's output for `entries` and commits `offsets` in one transaction, unless `entries` is empty.
+    /// Writes one audit record for each of `entries`, and commits the consumer's `offsets` in the same transaction.
+    /// Writes nothing if `entries` is empty.
     private func commit(
         _ entries: [Entry], _ offsets: [TopicPartition: CommittedOffset],
         with producer: LoopProducer,

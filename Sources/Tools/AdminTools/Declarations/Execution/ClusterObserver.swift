@@ -7,7 +7,7 @@ internal import Wire
 internal import WireMessages
 
 /// The reader of a cluster's topics and users. It reads only what its caller needs, so that a client that manages only
-/// its own topics needs no rights on the cluster.
+/// its own topics needs no cluster-level permissions.
 struct ClusterObserver {
     /// The number of topics in one DescribeConfigs request.
     private static let topicsPerRequest = 250
@@ -20,7 +20,7 @@ struct ClusterObserver {
         cluster.clusterID = try await requireSuccess(await admin.describeCluster().clusterID)
     }
 
-    /// Returns the state that the planner needs for these declarations.
+    /// Reads the part of the cluster's state that is needed to plan the changes for the declared topics and users.
     static func observe(_ declared: Declarations, prune: PruneScope, with admin: Admin)
         async throws(ToolFailure) -> ObservedCluster
     {
@@ -67,7 +67,8 @@ struct ClusterObserver {
                 cluster.topics[topic]?.replicaCounts[index] = move.target.count
             }
         } catch .rejected(.clusterAuthorizationFailed, _) {
-            // A client without this right cannot change a replication factor either, so it cannot act on a wrong count.
+            // Ignore the denial. A client without this permission cannot change a replication factor either, so a wrong
+            // replica count does no harm.
         } catch {
             throw ToolFailure(error)
         }

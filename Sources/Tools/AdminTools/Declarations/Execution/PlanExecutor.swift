@@ -3,15 +3,18 @@ internal import Model
 internal import Ports
 internal import ToolKit
 
-/// The execution of a validated plan. It reports each change when the cluster has accepted it, and stops at the first
-/// failure.
+/// The executor of the validated changes of `martlet apply`. It reports each change when the cluster has accepted it,
+/// and stops at the first failure.
 struct PlanExecutor {
     let admin: Admin
     let entropy: any RandomSource
     let reassignment: ThrottledReassignment
     let report: @Sendable (String) -> Void
 
-    /// - Throws: `failed` with a list of the changes whose outcome is unknown and of those that were not attempted.
+    /// Applies the changes to the cluster in order.
+    ///
+    /// - Throws: `failed` with a list of the changes whose outcome is unknown and of the changes that were not
+    ///   attempted.
     func execute(_ changes: [ResourceChange]) async throws(ToolFailure) {
         var done = 0
         for batch in ResourceChange.batches(of: changes) {

@@ -4,10 +4,11 @@ internal import ToolKit
 internal import Wire
 internal import WireMessages
 
-/// The check of a plan against the cluster, which changes nothing. It sends each request with `validateOnly` if the API
-/// has that option, and otherwise compares the change with the client's authorized operations (KIP-430).
+/// The validator that checks the planned changes of `martlet apply` against the cluster, without changing anything. It
+/// sends each request with `validateOnly` if the API has that option, and otherwise compares the change with the
+/// client's authorized operations (KIP-430).
 struct PlanValidator {
-    /// A right that a change needs. The topic is nil for a right on the cluster.
+    /// A permission that a change requires: an ACL operation on a topic, or on the cluster if the topic is nil.
     private struct Right: Hashable {
         let operation: AclOperation
         var topic: Identifier?
@@ -36,7 +37,8 @@ struct PlanValidator {
             try await sendValidation(of: batch)
         } catch {
             guard case .rejected(let code, _) = error else { throw error }
-            // The error of a batch does not identify its topic.
+            // Validate each change separately, because the error of a request with several changes does not identify
+            // the topic.
             guard batch.count == 1 else {
                 for change in batch { try await validate([change]) }
                 return
@@ -81,7 +83,7 @@ struct PlanValidator {
 
     // MARK: Rights
 
-    /// Returns the rights that `sendValidation` does not check.
+    /// Returns the permissions that a change requires and that its `validateOnly` request does not check.
     private static func rights(for change: ResourceChange) -> [Right] {
         switch change {
         case .createTopic, .alterConfigs, .addPartitions: []

@@ -17,18 +17,20 @@ extension ResourceChange.Edit<String> {
 }
 
 extension ResourceChange {
-    /// The limit on the metadata records of one request. A Kafka controller accepts 10,000.
+    /// The maximum number of metadata records that one admin request may cause. A Kafka controller accepts 10,000.
     private static let batchRecordsMax = 1_000
-    /// The number of partitions that a batch assumes for a topic with the broker's default.
+    /// The partition count that is assumed for a new topic without an explicit count, when estimating the size of a
+    /// request.
     private static let assumedPartitions = 10
 
-    /// The size of the change in a batch, or nil if the change needs a request of its own.
+    /// The estimated number of metadata records that this change adds to a batched request, or nil if the change needs
+    /// a request of its own.
     private var batchRecords: Int? {
         switch self {
         case .createTopic(let topic):
             1 + (topic.partitions?.value ?? Self.assumedPartitions) + topic.configs.count
         case .createAcl, .deleteAcl: 1
-        // All topics share the throttle of the brokers, so they are reassigned together.
+        // All reassignments go into one batch, because all topics share the brokers' replication throttle.
         case .removeThrottle, .changeReplicationFactor: 0
         case .alterConfigs, .addPartitions, .deleteTopic, .setPassword, .deleteCredentials,
             .alterQuotas:

@@ -5,14 +5,15 @@ internal import ToolKit
 
 /// The reassignment that changes replication factors under a throttle (KIP-73), and then removes the throttle.
 ///
-/// The topics get their `ThrottleMark` before any broker gets a rate, and lose it after the rates are removed. A run
-/// that ends at any point therefore leaves no throttle that the next run cannot find.
+/// The tool records the throttled brokers in the topics' configs (`ThrottleMark`) before it sets any throttle rate, and
+/// removes that record only after the rates. If a run is interrupted at any point, the next run can therefore find and
+/// remove the throttle.
 struct ThrottledReassignment {
     private static let rateKeys = [
         ReassignmentThrottler.leaderRate, ReassignmentThrottler.followerRate,
     ]
     private static let pollInterval = Duration.milliseconds(250)
-    /// The number of partitions in one request. A Kafka controller accepts 10,000.
+    /// The maximum number of partitions in one reassignment request. A Kafka controller accepts 10,000.
     private static let partitionsPerRequest = 1_000
 
     let admin: Admin
@@ -21,7 +22,8 @@ struct ThrottledReassignment {
     let timeout: Duration
     let report: @Sendable (String) -> Void
 
-    /// Executes changes of the kind `changeReplicationFactor`.
+    /// Changes the replication factors that `changes` specify. Sets the throttle, starts the reassignments, waits for
+    /// them and removes the throttle.
     func run(_ changes: [ResourceChange]) async throws(ClientError) {
         var targets: [(partition: TopicPartition, replicas: [BrokerID]?)] = []
         var copies: [ReassignmentThrottler.Move] = []
@@ -41,7 +43,8 @@ struct ThrottledReassignment {
         if let rejection { throw rejection }
     }
 
-    /// Executes changes of the kind `removeThrottle`. The rest of the reassignment runs at the rate of this run.
+    /// Finishes the reassignments of an interrupted run (`removeThrottle` changes) at this run's throttle rate, and
+    /// then removes the throttle.
     func resume(_ changes: [ResourceChange]) async throws(ClientError) {
         var (topics, brokers) = (Set<Identifier>(), Set<BrokerID>())
         for case .removeThrottle(let topic, let marked) in changes {
@@ -53,7 +56,8 @@ struct ThrottledReassignment {
         try await removeThrottle(from: topics, brokers)
     }
 
-    /// Throttles the moves, and returns the brokers whose rate was set. A broker that already has a rate keeps it.
+    /// Sets the replication throttle for the moves, and returns the brokers whose throttle rate was set. A broker that
+    /// already has a dynamic throttle rate keeps that rate.
     private func setThrottle(for moves: [ReassignmentThrottler.Move]) async throws(ClientError)
         -> [BrokerID]
     {
@@ -83,7 +87,7 @@ struct ThrottledReassignment {
         return brokers
     }
 
-    /// Changes both rates of each broker. Skips a broker that was removed from the cluster.
+    /// Changes the leader and follower throttle rates of each broker. Skips a broker that was removed from the cluster.
     private func alterRates(of brokers: Set<BrokerID>, _ change: (String) -> ConfigChange)
         async throws(ClientError)
     {

@@ -30,7 +30,8 @@ struct ResourceField {
         FieldError(message: "\(name) \(problem)", location: location)
     }
 
-    /// Returns a field of this mapping. A missing field has the line of the mapping.
+    /// Returns the field `key` of this YAML mapping. If the key is missing, the result is an absent field whose errors
+    /// refer to the mapping's line.
     subscript(key: String) -> ResourceField {
         guard case .mapping(let entries) = value,
             let entry = entries.first(where: { $0.key == key })
@@ -51,7 +52,7 @@ struct ResourceField {
         return entries.map { ($0.key, child($0.key, $0.node.value, line: $0.line)) }
     }
 
-    /// Returns this mapping, and throws if it has a field other than `known`.
+    /// Checks that this YAML mapping has only the keys in `known`, and returns the mapping. Throws for any other key.
     @discardableResult
     func allowing(_ known: [String]) throws(FieldError) -> ResourceField {
         for (key, field) in try entries() where !known.contains(key) {
@@ -61,7 +62,8 @@ struct ResourceField {
         return self
     }
 
-    /// Returns the elements of a list. The elements have the path of the list.
+    /// Returns the elements of this YAML list, or no elements if the field is absent. Error messages about an element
+    /// show the list's path.
     func elements() throws(FieldError) -> [ResourceField] {
         guard isPresent else { return [] }
         guard case .sequence(let nodes) = value else { throw error("must be a list.") }
@@ -89,8 +91,8 @@ struct ResourceField {
         return choice
     }
 
-    /// Returns the text of a config's value. As in Kubernetes, a plain `6.048e+08` or `1_000` is a whole number. The
-    /// elements of a list are joined with commas.
+    /// Returns this field as the text of a topic config value. As in Kubernetes, an unquoted `6.048e+08` or `1_000` is
+    /// an integer. The elements of a list are joined with commas.
     func configValue() throws(FieldError) -> String {
         switch value {
         case .null: throw error("has no value.")

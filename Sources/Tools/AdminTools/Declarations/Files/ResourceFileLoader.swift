@@ -38,7 +38,8 @@ struct ResourceFileLoader {
 
     /// Reads a file, or a directory with its subdirectories. Hidden entries, such as `.git`, are skipped.
     ///
-    /// - Parameter isNamed: True if the command line names the path, which may then have any extension.
+    /// - Parameter isNamed: True if the path was given on the command line. Such a file is read whatever its extension
+    ///   is.
     private mutating func read(_ path: String, isNamed: Bool) throws(ToolFailure) {
         var (children, bytes) = ([String](), [UInt8]?.none)
         do throws(FileError) {
@@ -71,13 +72,14 @@ struct ResourceFileLoader {
         }
     }
 
-    /// Returns a password from the environment, or else from the directory, or else from a `Secret` resource.
+    /// Looks up a user's password in three places, in this order: an environment variable, a file in the secrets
+    /// `directory`, and a `Secret` resource.
     private func password(_ secret: Declared<SecretReference>, in directory: String?)
         throws(FieldError) -> DeclaredPassword?
     {
         var bytes = HostProcess.environment[secret.value.variable].map { Array($0.utf8) }
         let parts = [secret.value.name, secret.value.key]
-        // A name must not lead out of the directory.
+        // Ignore a Secret name or key that could form a path outside the secrets directory.
         if bytes == nil, let directory, parts.allSatisfy({ $0 != ".." && !$0.contains("/") }) {
             let path = ([directory] + parts).joined(separator: "/")
             do {

@@ -2,8 +2,8 @@ internal import Bytes
 internal import Model
 internal import YAML
 
-/// The reader of Strimzi's `KafkaTopic` and `KafkaUser` resources. Each field has an effect, or causes a warning or an
-/// error.
+/// The reader of Strimzi's `KafkaTopic` and `KafkaUser` resources. No field is silently ignored: a field that has no
+/// effect causes a warning or an error.
 struct StrimziReader {
     private static let versions = ["v1", "v1beta2", "v1beta1", "v1alpha1"]
     private static let otherStrimziKinds = [
@@ -61,7 +61,8 @@ struct StrimziReader {
         guard candidates.count == 1 else {
             throw candidates[1].error("has the same name as the Secret at \(secret.location).")
         }
-        // The encrypted text is readable in Git, so it must never become a password.
+        // Reject a Secret that is encrypted with SOPS. Its ciphertext is readable in Git, so it must never become a
+        // password.
         guard !secret["sops"].isPresent else {
             throw secret["sops"].error("shows that the Secret is encrypted. Decrypt it first.")
         }
@@ -120,7 +121,8 @@ struct StrimziReader {
         return selection
     }
 
-    /// Returns true if a resource with this cluster label is to be read.
+    /// Returns true if a resource with this `strimzi.io/cluster` label must be read. Returns false if the user has
+    /// selected another cluster.
     private mutating func isSelected(by label: ResourceField) throws(FieldError) -> Bool {
         guard label.isPresent else { return true }
         let cluster = try label.text()

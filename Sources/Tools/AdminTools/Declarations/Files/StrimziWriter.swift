@@ -1,7 +1,8 @@
 internal import Model
 internal import YAML
 
-/// The writer of a cluster's topics and users as Strimzi's resources. The output has a fixed order.
+/// The writer that exports a cluster's topics and users as Strimzi `KafkaTopic` and `KafkaUser` resources. The output
+/// has a deterministic order.
 struct StrimziWriter {
     /// The value of the label `strimzi.io/cluster`, or nil to write no label.
     var clusterLabel: String?
@@ -93,7 +94,8 @@ struct StrimziWriter {
             + [spec.isEmpty ? "spec: {}" : "spec:"] + spec
     }
 
-    /// Returns one rule for each group of ACLs that differ only in their operation.
+    /// Returns the YAML lines of a user's ACL rules. ACLs that differ only in their operation are combined into one
+    /// rule.
     private func lines(for acls: [AclBinding]) -> [String] {
         typealias Names = StrimziNames
         let rules = Dictionary(grouping: acls) { acl -> [String] in

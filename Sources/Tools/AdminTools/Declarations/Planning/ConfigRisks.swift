@@ -7,7 +7,8 @@ enum ConfigRisks {
     private static let compactionKeys = [
         "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms",
     ]
-    /// The switches that can discard records, each with the value that does so.
+    /// The boolean topic configs that can cause the loss of records, each with its risky value and a description of the
+    /// risk.
     private static let switches = [
         "deletion.protection.enable": ("false", "lets clients delete the topic and its records"),
         "remote.storage.enable": ("false", "discards the records in tiered storage"),
@@ -15,8 +16,9 @@ enum ConfigRisks {
         "unclean.leader.election.enable": ("true", "lets an election discard committed records"),
     ]
 
-    /// Returns the risks of the edits, whose old values are the effective values. The broker's default is not known
-    /// for a config that an edit removes, so such an edit has the risk of the worst default.
+    /// Returns a description of each way in which the config edits can lose records. The old value of each edit must be
+    /// the config's effective value. If an edit removes a config, the broker's default is unknown, so this method
+    /// assumes the worst default.
     static func risks(of edits: [ResourceChange.Edit<String>], effective: [String: String])
         -> [String]
     {
@@ -51,7 +53,7 @@ enum ConfigRisks {
         }
     }
 
-    /// Returns a limit as a number. A negative or unknown limit means that there is no limit.
+    /// Parses a retention limit. Returns `Int64.max`, which means no limit, for a negative or unknown value.
     private static func limit(_ text: String?) -> Int64 {
         text.flatMap { Int64($0) }.flatMap { $0 < 0 ? nil : $0 } ?? .max
     }

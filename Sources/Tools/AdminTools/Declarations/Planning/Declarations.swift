@@ -8,7 +8,8 @@ struct FileLocation: Hashable, Sendable, CustomStringConvertible {
     var description: String { "\(path):\(line)" }
 }
 
-/// The errors and warnings about resource files and their plan. An error prevents every change.
+/// The errors and warnings about the resource files and the planned changes. Any error prevents all changes to the
+/// cluster.
 struct FileDiagnostics: Equatable, Sendable {
     private struct Warning: Equatable, Sendable {
         let location: FileLocation
@@ -30,7 +31,8 @@ struct FileDiagnostics: Equatable, Sendable {
         errors.append("\(location.map { "\($0): " } ?? "")error: \(message)")
     }
 
-    /// Adds a warning. Warnings with the same message are printed once, with the first location and their number.
+    /// Adds a warning. Warnings with the same message are printed once, with the first location and the number of
+    /// occurrences.
     mutating func warn(_ message: String, at location: FileLocation) {
         if let index = warningIndexes[message] { return warnings[index].count += 1 }
         warningIndexes[message] = warnings.count
@@ -54,7 +56,8 @@ struct Declared<Value: Equatable & Sendable>: Equatable, Sendable {
     let location: FileLocation
 }
 
-/// A `KafkaTopic` resource. A missing count means the broker's default for a new topic, and no change otherwise.
+/// A `KafkaTopic` resource. If the resource omits the partition count or the replication factor, a new topic gets the
+/// broker's default, and an existing topic keeps its value.
 struct DeclaredTopic: Equatable, Sendable {
     let name: Identifier
     let location: FileLocation
@@ -94,7 +97,8 @@ struct DeclaredUser: Equatable, Sendable {
     /// The SCRAM-SHA-512 login of a user.
     struct Login: Equatable, Sendable {
         let secret: Declared<SecretReference>
-        /// False if the resource names no Secret. Strimzi generates the password of such a user.
+        /// True if the resource names a Secret, which must then provide the password. Otherwise Strimzi would generate
+        /// the user's password.
         let isPasswordRequired: Bool
         var password: DeclaredPassword?
     }
@@ -104,23 +108,24 @@ struct DeclaredUser: Equatable, Sendable {
     let location: FileLocation
     var login: Login?
     var acls: [AclBinding] = []
-    /// The quotas by Kafka's names.
+    /// The user's quotas, keyed by Kafka's quota names, such as `producer_byte_rate`.
     var quotas: [String: Double] = [:]
 
     /// The ACLs whose host is a CIDR range (KIP-1276).
     var cidrAcls: [AclBinding] { acls.filter { $0.host.text.contains("/") } }
 }
 
-/// All resources of the files.
+/// All topics and users that the resource files declare.
 struct Declarations: Equatable, Sendable {
     var topics: [DeclaredTopic] = []
     var users: [DeclaredUser] = []
-    /// The resources that an annotation releases from management. They are neither changed nor pruned.
+    /// The topics and users that a Strimzi annotation marks as unmanaged. The tool neither changes nor deletes them.
     var unmanagedTopics: Set<Identifier> = []
     var unmanagedUsers: Set<Identifier> = []
-    /// The values of the label `strimzi.io/cluster`, unless one value was selected.
+    /// The values of the label `strimzi.io/cluster` that occur in the resources. Empty if the user has selected one
+    /// value.
     var clusterLabels: Set<String> = []
-    /// The cluster IDs that the resources require.
+    /// The cluster IDs that the resources declare. The target cluster must have the declared ID.
     var clusterIDs: [Declared<String>] = []
 }
 
@@ -161,7 +166,7 @@ enum StrimziNames {
                 || acl.name == AclResourceType.clusterName && acl.pattern == .literal)
     }
 
-    /// Returns a quota as text. A whole number has no fraction.
+    /// Formats a quota value. An integer is formatted without a decimal point.
     static func text(ofQuota value: Double) -> String {
         Int64(exactly: value).map { String($0) } ?? String(value)
     }

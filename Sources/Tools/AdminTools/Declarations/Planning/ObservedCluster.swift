@@ -2,15 +2,16 @@ internal import Balancing
 internal import Configuration
 internal import Model
 
-/// The state of a cluster that resource files can declare.
+/// The current state of a cluster's topics and users, which the planner compares with the resource files.
 struct ObservedCluster: Sendable {
     struct Topic: Sendable {
-        /// The configs in which a reassignment or a restore keeps its state. They are neither exported nor pruned.
+        /// The topic configs in which a reassignment or a restore keeps its state. The tools neither export nor delete
+        /// these configs.
         static let stateKeys =
             ThrottleMark.listKeys + [RestoreSettings.producerName, RestoreSettings.boundaryName]
 
         let id: TopicID
-        /// The number of replicas of each partition, after the reassignments in progress.
+        /// The number of replicas that each partition will have once the reassignments in progress have completed.
         var replicaCounts: [Int]
         /// The configs that are set on the topic itself.
         var overrides: [String: String] = [:]
@@ -23,7 +24,7 @@ struct ObservedCluster: Sendable {
 
     struct User: Sendable {
         var mechanisms: [ScramMechanism] = []
-        /// The ACLs that a `KafkaUser` can declare.
+        /// The user's ACLs, limited to those that a `KafkaUser` resource can express.
         var acls: [AclBinding] = []
         var quotas: [String: Double] = [:]
     }
@@ -34,7 +35,7 @@ struct ObservedCluster: Sendable {
     var hasAuthorizer = true
     /// True if the host of an ACL can be a CIDR range. The value is read only if a declared ACL has such a host.
     var supportsCIDRAcls = false
-    /// The brokers and their replicas. The layout is read only if a replication factor differs from its declaration.
+    /// The brokers and their replicas. Nil unless a topic's replication factor differs from its declared value.
     var layout: ClusterLayout?
     /// The ACLs, quotas and credentials that a `KafkaUser` cannot declare, as descriptions.
     var undeclarable: [String] = []

@@ -1,7 +1,7 @@
 internal import Balancing
 internal import Model
 
-/// One change of a plan.
+/// One change to a topic or a user that `martlet apply` plans.
 enum ResourceChange: Equatable, Sendable {
     /// A change of one config or quota. A nil value is a value that is not set.
     struct Edit<Value: Equatable & Sendable>: Equatable, Sendable {
@@ -15,7 +15,8 @@ enum ResourceChange: Equatable, Sendable {
     }
 
     case createTopic(DeclaredTopic)
-    /// Waits for the reassignment of an interrupted run, and removes the throttle from the topic and these brokers.
+    /// Waits for the reassignment that an interrupted run has started, and then removes the replication throttle from
+    /// the topic and from `brokers`.
     case removeThrottle(Identifier, brokers: [BrokerID])
     case changeReplicationFactor(DeclaredTopic, from: Int, to: Int, moves: [PartitionMove])
     case alterConfigs(DeclaredTopic, [Edit<String>])
@@ -27,11 +28,11 @@ enum ResourceChange: Equatable, Sendable {
     case createAcl(AclBinding)
     case deleteAcl(AclBinding)
 
-    /// The position of the change in a plan.
+    /// The rank of this change in the order of execution. Changes with lower values run first.
     ///
-    /// Replicas are added before `min.insync.replicas` rises, and are removed after it falls. New partitions take the
-    /// new replication factor. A new ACL exists before the ACL that it replaces is deleted. Users change last, because
-    /// a new password or ACL can lock out this client.
+    /// Replicas are added before `min.insync.replicas` rises, and are removed after that config is lowered. New
+    /// partitions take the new replication factor. A new ACL exists before the ACL that it replaces is deleted. Users
+    /// change last, because a new password or ACL can lock out this client.
     var phase: Int {
         switch self {
         case .createTopic: 0
@@ -92,19 +93,20 @@ enum ResourceChange: Equatable, Sendable {
 struct ResourcePlan: Sendable {
     struct Step: Equatable, Sendable {
         let change: ResourceChange
-        /// The ways in which the change can discard records, move keys or lock out a user. Each needs consent.
+        /// The ways in which the change can discard records, move keys to other partitions or lock out a user. The
+        /// operator must confirm a change that has such risks.
         var risks: [String] = []
     }
 
     var steps: [Step] = []
-    /// The reasons why the plan as a whole needs consent.
+    /// The risks of the plan as a whole, which the operator must confirm.
     var risks: [String] = []
     var diagnostics = FileDiagnostics()
 
     var changes: [ResourceChange] { steps.map(\.change) }
 }
 
-/// The things that a plan may delete because the files do not declare them.
+/// The topics, users and settings that `martlet apply --prune` may delete if the resource files do not declare them.
 struct PruneScope: Equatable, Sendable {
     /// The prefixes of the topics and users to delete. The empty prefix matches every name.
     var topicPrefixes: [Identifier] = []
@@ -112,7 +114,8 @@ struct PruneScope: Equatable, Sendable {
     /// True to delete the undeclared configs, ACLs, quotas and passwords of declared topics and users.
     var includesSettings = false
 
-    /// Topics that start with an underscore belong to the brokers or to services such as the schema registry.
+    /// Returns true if the topic may be deleted when it is not declared. Topics that start with an underscore are never
+    /// deleted, because they belong to the brokers or to services such as the schema registry.
     func contains(topic: Identifier) -> Bool {
         !topic.hasPrefix("_") && topicPrefixes.contains { topic.hasPrefix($0) }
     }

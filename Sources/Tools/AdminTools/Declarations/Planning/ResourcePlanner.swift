@@ -2,13 +2,14 @@ internal import Balancing
 internal import Configuration
 internal import Model
 
-/// The pure function from declared resources and an observed cluster to a plan.
+/// The planner that computes the changes which make a cluster match the declared topics and users. It performs no I/O.
 struct ResourcePlanner {
     struct Options: Sendable {
         var prune = PruneScope()
-        /// True to set the passwords of users that already have a password. Kafka cannot return or compare them.
+        /// True to set the declared password even for users that already have a password. Kafka does not return
+        /// passwords, so the planner cannot compare them.
         var resetsPasswords = false
-        /// The user that this client logs in as, which is never pruned.
+        /// The user that this client logs in as. The plan never deletes that user.
         var ownUser: Identifier?
     }
 
@@ -46,7 +47,8 @@ struct ResourcePlanner {
         plan.steps.append(ResourcePlan.Step(change: change, risks: risks))
     }
 
-    /// Returns true if an undeclared setting of a declared resource is to be deleted, and warns about it otherwise.
+    /// Returns true if `--prune settings` allows the deletion of a setting that the files do not declare. Otherwise
+    /// adds a warning about the setting and returns false.
     private mutating func prunesSetting(_ setting: String, at location: FileLocation) -> Bool {
         if options.prune.includesSettings { return true }
         plan.diagnostics.warn(
@@ -113,7 +115,8 @@ extension ResourcePlanner {
         }
     }
 
-    /// Places the replicas of each topic with the balancer's planner, which considers racks and free disk space.
+    /// Plans the reassignments for the topics whose replication factor changes. The balancer's planner places the
+    /// replicas, and considers racks and free disk space.
     private mutating func planReplicationFactors(_ topics: [DeclaredTopic]) {
         guard var layout = cluster.layout else { return }
         let indexes = Dictionary(grouping: layout.partitions.indices) {
@@ -183,7 +186,8 @@ extension ResourcePlanner {
                     "Topic \(name) is protected from deletion. Declare the topic, or remove its "
                         + "config deletion.protection.enable.", at: nil)
             }
-            // The topic's mark is the only record of the brokers whose rate an interrupted run has set.
+            // Remove a leftover throttle before the topic is deleted, because only the topic's configs record which
+            // brokers an interrupted run has throttled.
             if let brokers = ThrottleMark.brokers(in: topic.overrides) {
                 add(.removeThrottle(name, brokers: brokers))
             }

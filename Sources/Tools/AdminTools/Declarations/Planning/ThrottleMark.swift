@@ -1,20 +1,23 @@
 internal import Balancing
 internal import Model
 
-/// The mark that identifies the replication throttle of `martlet apply` in a topic's list of throttled replicas.
+/// The special entries in a topic's list of throttled replicas that show that `martlet apply` has set the replication
+/// throttle.
 ///
-/// The mark consists of entries for a partition that cannot exist. They name the brokers whose rate was set, so a later
-/// run can remove the throttle of an interrupted run, and leaves every other throttle alone.
+/// The entries refer to a partition that cannot exist, and name the brokers whose throttle rate the tool has set. A
+/// later run can therefore remove the throttle of an interrupted run without changing any other throttle.
 enum ThrottleMark {
     static let listKeys = [ReassignmentThrottler.leaders, ReassignmentThrottler.followers]
     private static let prefix = "\(Int32.max):"
 
-    /// Returns the entries that mark a list. The last entry names no broker, so that the mark is never empty.
+    /// Returns the entries for a list of throttled replicas that record `brokers`. A final entry with an impossible
+    /// broker ID ensures that the result is never empty.
     static func entries(for brokers: [BrokerID]) -> String {
         (brokers.map(\.rawValue) + [Int32.max]).map { "\(prefix)\($0)" }.joined(separator: ",")
     }
 
-    /// Returns the brokers that the mark of a topic names, or nil if the topic has no mark.
+    /// Returns the brokers that `martlet apply` has throttled according to a topic's configs, or nil if the tool has
+    /// not throttled the topic.
     static func brokers(in overrides: [String: String]) -> [BrokerID]? {
         let ids = (overrides[ReassignmentThrottler.leaders] ?? "").split(separator: ",")
             .filter { $0.hasPrefix(prefix) }.compactMap { Int32($0.dropFirst(prefix.count)) }
@@ -23,7 +26,7 @@ enum ThrottleMark {
 }
 
 extension ReassignmentThrottler {
-    /// Returns the moves of a topic that copy records, which are the moves to throttle.
+    /// Returns the partition moves that add a replica. Only these moves copy records and need a throttle.
     static func copies(_ moves: [PartitionMove], of topic: Identifier) -> [Move] {
         moves.filter { !$0.addedReplicas.isEmpty }.map {
             Move(
