@@ -19,15 +19,23 @@ struct LeaderEpochCheckpointTests {
         }
     }
 
-    @Test(arguments: ["0 0\n2 10", "0 0\n2 21", "0 0\n3 20", "1 0\n2 20"])
-    func `a checkpoint that contradicts the batches is rebuilt`(rows: String) throws {
+    /// A log that comes from Apache Kafka has no manifest, so only its batches can reveal the contradiction.
+    @Test(
+        arguments: ["0 0\n2 10", "0 0\n2 21", "0 0\n2 99", "0 0\n3 20", "1 0\n2 20"], [true, false])
+    func `a checkpoint that contradicts the batches is rebuilt`(rows: String, hasManifest: Bool)
+        throws
+    {
         var test = try TestLog(LogConfiguration())
         for value in 0..<25 { try test.append([value], epoch: value < 20 ? 0 : 2) }
         let expected = test.log.epochEntries
-        try test.stopAndStart()
+        try test.log.roll(now: 0)
+        try test.log.close()
+        test.save()
+        test.saved.wasCleanShutdown = true
+        if !hasManifest { try test.removeManifest() }
         test.system.write(
             Array("0\n2\n\(rows)\n".utf8), to: TestLog.directory + "/leader-epoch-checkpoint")
-        try test.stopAndStart()
+        test.log = try TestLog.open(test.system, test.configuration, test.saved)
         #expect(test.log.epochEntries == expected)
     }
 

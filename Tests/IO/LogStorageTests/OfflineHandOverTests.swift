@@ -245,6 +245,25 @@ struct OfflineHandOverTests {
         #expect(highWatermarks[TopicPartition("orders", 0)] == 2)
     }
 
+    @Test
+    func `the hand-over sets aside the old log of a rebuild that was interrupted after its swap`()
+        throws
+    {
+        let node = try KilledNode()
+        let name = TopicPartition("orders", 0)
+        let replacement = try PartitionLog.open(
+            name, topicID: nil, in: "/a/orders-0", on: node.disk, now: 0)
+        let oldLog = "/a/\(LogDirectoryName.deleted(name, replacement.manifestHead.logID.uuid))"
+        replacement.closeWithoutSync()
+        try node.disk.createDirectory(oldLog, withParents: false)
+        node.disk.write([1], to: "\(oldLog)/\(KilledNode.firstSegment)")
+        #expect(node.handOver(acceptsLoss: true) == ["ready", "ready"])
+        let entries = try SetAsideStore(in: "/a", on: node.disk).entries()
+        #expect(entries.map(\.entry.reason) == [.logReset])
+        #expect(
+            entries.map { node.disk.contents("\($0.logPath)/\(KilledNode.firstSegment)") } == [[1]])
+    }
+
     @Test func `the hand-over keeps the old log if it cannot complete the swap`() throws {
         let node = try KilledNode()
         let oldLog = try node.interruptSwap(to: "/b")

@@ -402,7 +402,7 @@ class Command(SetAsideCase):
         assert_refused("belongs to cluster", tool(node, "discard", "--id", entry["id"], check=False))
         self.assertTrue(os.path.exists(entry["path"]))
 
-    def test_an_entry_survives_restarts_until_its_retention_time_has_passed(self):
+    def test_a_stray_log_outlives_the_retention_time_that_removes_other_entries(self):
         [node] = self.begin(1, log_set_aside_retention_ms=-1)
         self.create("orders", "1")
         write(self.bootstrap, "orders", range(5))
@@ -412,10 +412,15 @@ class Command(SetAsideCase):
         self.assertEqual(committed_entries(node), 1)
         node.kill()
         self.assertEqual(exported(node, entry), list(range(5)))
+        # The name of an entry's directory contains the reason for the entry.
+        store = os.path.join(data(node), STORE)
+        stray = os.path.join(store, entry["id"])
+        shutil.copytree(stray, stray.replace("-stray-log-", "-truncation-"))
         node.write_config(log_set_aside_retention_ms=1000)
         restart(node)
-        wait("the expiry", lambda: committed_entries(node) == 0)
-        self.assertEqual(os.listdir(os.path.join(data(node), STORE)), [])
+        wait("the expiry of the truncation", lambda: os.listdir(store) == [entry["id"]])
+        wait("the metric", lambda: committed_entries(node) == 1)
+        self.assertEqual([(left["id"], left["expires"]) for left in entries(node, "orders")], [(entry["id"], None)])
 
 
 class Console(BrowserTestCase):

@@ -103,7 +103,7 @@ struct HeldDeletionTests {
         let registry = try Node(on: VirtualLoop(), ["log.set.aside.retention.ms=0"]).setAside
         registry.isDeletionHeld = isHeld
         let entry = SetAsideEntry(
-            .strayLog, of: TopicPartition("orders", 0), topicID: nil, offsets: nil, at: 0,
+            .truncation, of: TopicPartition("orders", 0), topicID: nil, offsets: nil, at: 0,
             uniqueID: 1)
         #expect(registry.isExpired(entry, now: 1) == (isHeld == false))
     }

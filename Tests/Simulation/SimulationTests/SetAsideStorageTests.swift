@@ -368,15 +368,27 @@ struct SetAsideStorageTests {
         #expect(impacts == [hasTopicID ? .committed : .possiblyCommitted])
     }
 
-    @Test func `a stray log is moved into the store and expires after the retention time`() throws {
+    @Test func `a stray log is moved into the store and stays until it is discarded`() throws {
         let test = try SetAsideLog()
         _ = try test.log.renameAsStray(UUID(high: 1, low: 2))
         let entry = try #require(try test.store.moveStrayLogsIn(now: Timestamp(5000)) { 1 }.first)
         #expect(try test.store.faultEntries().map(\.entry) == [entry])
         #expect(entry.offsets == Offset(0)..<Offset(24) && entry.topicID == test.log.topicID)
         #expect(try test.setAsideOffsets() == all)
-        #expect(try test.store.removeExpired(now: Timestamp(5999)) { _ in .seconds(1) }.isEmpty)
-        #expect(try test.store.removeExpired(now: Timestamp(6000)) { _ in .seconds(1) } == [entry])
+        #expect(!entry.isExpired(after: .zero, now: Timestamp(.max)))
+        try test.store.remove(entry)
         #expect(try test.files.list(test.store.path).isEmpty)
+    }
+
+    @Test(arguments: [(SetAsideReason.truncation, SetAsideImpact.committed), (.strayLog, .noLoss)])
+    func `truncated records and empty stray logs expire after the retention time`(
+        reason: SetAsideReason, impact: SetAsideImpact
+    ) {
+        var entry = SetAsideEntry(
+            reason, of: TopicPartition("orders", 0), topicID: nil, offsets: nil, at: 5000,
+            uniqueID: 1)
+        entry.impact = impact
+        #expect(!entry.isExpired(after: .seconds(1), now: 5999))
+        #expect(entry.isExpired(after: .seconds(1), now: 6000))
     }
 }

@@ -123,7 +123,8 @@ extension SettingTables {
             .long(
                 "log.set.aside.retention.ms", 604_800_000, valid: .atLeast(-1),
                 "Martlet only. How long a node keeps records that it removed from a log without a user's "
-                    + "request, or -1 for no limit. With 0, the node deletes them."),
+                    + "request, or -1 for no limit. With 0, the node deletes them. Stray logs never expire."
+            ),
             .int(
                 "log.segment.bytes", 1_073_741_824, valid: .atLeast(1_048_576),
                 update: .clusterWide,

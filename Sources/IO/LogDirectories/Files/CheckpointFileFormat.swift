@@ -71,7 +71,7 @@ package enum CheckpointFileFormat {
     }
 
     /// Returns true if the file has entries but no checksum, which means that Kafka wrote it.
-    static func isWrittenByKafka(_ bytes: SharedBytes) -> Bool {
+    package static func isWrittenByKafka(_ bytes: SharedBytes) -> Bool {
         let text = bytes.utf8 ?? ""
         let lines = text.utf8.split(separator: lineFeed)
         guard lines.count > 2, let last = lines.last else { return false }

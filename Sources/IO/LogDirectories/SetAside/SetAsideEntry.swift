@@ -73,9 +73,17 @@ public struct SetAsideEntry: Hashable, Sendable {
         time = Timestamp(milliseconds)
     }
 
-    /// Returns true if the entry has been kept for at least `retention`. A nil retention never expires.
-    public func isExpired(after retention: Duration?, now: Timestamp) -> Bool {
-        guard let retention, now >= time else { return false }
+    /// Returns how long the node keeps this entry, or nil if the entry stays until an operator discards it. A stray log
+    /// that has records never expires, because Apache Kafka keeps stray logs too.
+    ///
+    /// - Parameter configured: The value of `log.set.aside.retention.ms`, or nil for no limit.
+    public func retention(configured: Duration?) -> Duration? {
+        reason == .strayLog && impact != .noLoss ? nil : configured
+    }
+
+    /// Returns true if the entry has been kept for its whole `retention(configured:)`.
+    public func isExpired(after configured: Duration?, now: Timestamp) -> Bool {
+        guard let retention = retention(configured: configured), now >= time else { return false }
         return now.rawValue - time.rawValue >= retention.inMilliseconds
     }
 

@@ -171,20 +171,6 @@ public struct SetAsideStore: Sendable {
         try fileSystem.removeTree(directory)
     }
 
-    /// Removes the expired entries and returns them.
-    ///
-    /// - Parameter retention: returns how long an entry is kept, or nil if this call must not remove the entry.
-    @discardableResult
-    public func removeExpired(
-        now: Timestamp, retention: (SetAsideEntry) -> Duration?
-    ) throws(FileError) -> [SetAsideEntry] {
-        let expired = try entries().map(\.entry).filter {
-            $0.isExpired(after: retention($0), now: now)
-        }
-        for entry in expired { try remove(entry) }
-        return expired
-    }
-
     /// Removes the remains of interrupted removals, and entries that never received a log. Call this only at startup,
     /// before any other thread adds entries.
     public func removeIncompleteEntries() throws(FileError) {

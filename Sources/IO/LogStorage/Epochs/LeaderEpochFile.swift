@@ -20,6 +20,11 @@ struct LeaderEpochFile {
         return try Self.parse(bytes, path: file.path)
     }
 
+    /// Returns true if the file has entries but no checksum, as Apache Kafka writes the file.
+    func lacksChecksum() throws(LogError) -> Bool {
+        try file.read().map(CheckpointFileFormat.isWrittenByKafka) ?? false
+    }
+
     /// Parses the contents of a checkpoint file. `path` appears in errors.
     static func parse(_ bytes: SharedBytes, path: String) throws(LogError)
         -> [LeaderEpochCache.Entry]

@@ -49,6 +49,10 @@ struct ClosedLogs {
             _ = try log.acceptDamage(now: handOver.now)
         }
         try log.close()
+        let store = SetAsideStore(in: directory.path, on: directory.fileSystem)
+        _ = try onDisk { [log, handOver] () throws(FileError) in
+            try store.moveInLog(replacedBy: log, now: handOver.now, uniqueID: handOver.random)
+        }
         let closed = LogCheckpointState(
             recoveryPoint: log.recoveryPoint, logStartOffset: log.earliestOffset,
             cleanedUpTo: log.cleanedUpTo)

@@ -55,17 +55,14 @@ extension LogLoader {
     }
 
     /// Loads the leader epoch checkpoint, and returns its contents. Rebuilds the epochs from `tailStart` on, or all
-    /// epochs if the file is missing or corrupt, or contradicts the manifest.
+    /// epochs if the file is missing or corrupt, or contradicts the manifest or the batches.
     private func restoreEpochs(from tailStart: Offset?, recoveryPoint: Offset) throws(LogError)
         -> LeaderEpochCache
     {
         let stored = try readEpochCheckpoint()
         log.epochs = stored ?? LeaderEpochCache()
         let before = log.epochs
-        let isContradicted = local.segments.contains {
-            $0.baseOffset < tailStart ?? log.logEndOffset
-                && contradicts(before, $0, below: tailStart ?? log.logEndOffset)
-        }
+        let isContradicted = try isContradicted(before, below: tailStart ?? log.logEndOffset)
         let firstRebuilt = isContradicted ? local.segments[0].baseOffset : tailStart
         if let start = stored == nil ? .zero : firstRebuilt {
             log.epochs.truncateEnd(at: start)
@@ -87,6 +84,37 @@ extension LogLoader {
         return before
     }
 
+    /// Returns true if the checkpoint's `epochs` contradict the log below `limit`.
+    ///
+    /// The manifest has no epochs for compacted or adopted segments. A checkpoint without a checksum is therefore also
+    /// compared with the batches on both sides of each epoch's start, and with the last batches below `limit`.
+    private func isContradicted(_ epochs: LeaderEpochCache, below limit: Offset) throws(LogError)
+        -> Bool
+    {
+        let segments = local.segments.filter { $0.baseOffset < limit }
+        if segments.contains(where: { contradicts(epochs, $0, below: limit) }) { return true }
+        guard segments.contains(where: hasUnknownEpochs),
+            try LeaderEpochFile(in: log.directory, on: fileSystem).lacksChecksum()
+        else { return false }
+        for boundary in epochs.entries.map(\.startOffset).filter({ $0 < limit }) + [limit] {
+            let index = local.segmentIndex(for: boundary)
+            var headers: [RecordBatchHeader] = []
+            for segment in local.segments[max(0, index - 1)...index] {
+                headers += try segment.withTemporarilyOpenFiles { () throws(LogError) in
+                    try segment.headers(around: boundary)
+                }
+            }
+            // If the batches' own epochs decrease, a batch header is corrupt. The scrubber reports that batch.
+            let batchEpochs = headers.map(\.partitionLeaderEpoch)
+            if batchEpochs == batchEpochs.sorted(),
+                headers.contains(where: { $0.baseOffset < limit && !matchesEpochCache($0, epochs) })
+            {
+                return true
+            }
+        }
+        return false
+    }
+
     /// Returns true if a span of `segment` has another leader epoch than `epochs` at an offset below `limit`.
     private func contradicts(_ epochs: LeaderEpochCache, _ segment: Segment, below limit: Offset)
         -> Bool
@@ -103,6 +131,15 @@ extension LogLoader {
             }
         }
         return false
+    }
+
+    /// Returns true if the manifest lacks the leader epoch of any batch of `segment`.
+    private func hasUnknownEpochs(_ segment: Segment) -> Bool {
+        var position = 0
+        while let span = segment.spans.span(at: position), span.epoch != nil {
+            position = span.end.position
+        }
+        return position < segment.size
     }
 
     private func assignEpochs(of segment: Segment, from start: Offset) throws(LogError) {

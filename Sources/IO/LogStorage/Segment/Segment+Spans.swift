@@ -40,6 +40,25 @@ extension Segment {
         }
     }
 
+    /// Returns the headers from the last offset index entry below `offset` up to the first batch that starts at or
+    /// above `offset`. Ends early at an invalid header. Returns no headers for a segment with known damage.
+    func headers(around offset: Offset) throws(LogError) -> [RecordBatchHeader] {
+        guard size > 0, damage.isEmpty else { return [] }
+        let below = min(offset, nextOffset) - 1
+        let start = below < baseOffset ? 0 : try offsetIndex.floor(offset: below)?.position ?? 0
+        guard (0..<size).contains(start) else { return [] }
+        var scanner = BatchScanner(
+            try file(), from: start, to: size, window: LogLimits.replayWindow)
+        var headers: [RecordBatchHeader] = []
+        while headers.last.map({ $0.baseOffset < offset }) ?? true,
+            let header = try scanner.header()
+        {
+            headers.append(header)
+            scanner.skip(header)
+        }
+        return headers
+    }
+
     /// Returns the first point in a part of the segment whose batch fails its CRC check or contradicts its span.
     /// Returns nil if all batches are valid.
     func firstInvalidPoint(from start: LogPoint, upTo end: Int) throws(LogError) -> LogPoint? {

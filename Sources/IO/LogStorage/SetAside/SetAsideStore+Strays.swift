@@ -27,6 +27,25 @@ extension SetAsideStore {
         return entries
     }
 
+    /// Moves the old log of a rebuild into the store, if a process has stopped between the swap and that step. Returns
+    /// the new entry, or nil if `replacement` has no such old log.
+    ///
+    /// The name of the old log has the ID of its replacement, and only a rebuild leaves both logs in one log directory.
+    public func moveInLog(
+        replacedBy replacement: PartitionLog, now: Timestamp, uniqueID: () -> UInt64
+    ) throws(FileError) -> SetAsideEntry? {
+        let name = replacement.partition
+        let source = PathName.join(
+            logDirectory, LogDirectoryName.deleted(name, replacement.manifestHead.logID.uuid))
+        guard fileSystem.exists(source) else { return nil }
+        var entry = SetAsideEntry(
+            .logReset, of: name, topicID: replacement.topicID, offsets: nil, at: now,
+            uniqueID: uniqueID())
+        entry.impact = .possiblyCommitted
+        try moveIn(logAt: source, as: entry)
+        return entry
+    }
+
     /// Adds a log's topic id and offsets to `entry`. A value that cannot be read stays unknown.
     private func describeLog(at source: String, in entry: inout SetAsideEntry) throws(FileError) {
         let segments = try fileSystem.list(source).compactMap { SegmentFileName($0.name) }

@@ -152,25 +152,18 @@ final class LogDirectoryLoader: Sendable {
         return opened
     }
 
-    /// Moves the log that a rebuild has replaced into the set-aside store, if the previous process stopped after the
-    /// swap but before that move. The directory name of the replaced log contains the ID of the new log `opened`. Only
-    /// a rebuild leaves both logs in the same log directory.
+    /// Sets aside the old log of a rebuild, if the previous process has stopped between the swap and that step.
     private func setAsideLog(replacedBy opened: PartitionLog) {
-        let (name, fileSystem) = (opened.partition, node.world.fileSystem)
-        let path = PathName.join(
-            open.handle.path, LogDirectoryName.deleted(name, opened.manifestHead.logID.uuid))
-        guard fileSystem.exists(path) else { return }
-        var entry = SetAsideEntry(
-            .logReset, of: name, topicID: opened.topicID, offsets: nil, at: now,
-            uniqueID: node.world.entropy.next())
-        entry.impact = .possiblyCommitted
+        let store = SetAsideStore(in: open.handle.path, on: node.world.fileSystem)
         do throws(FileError) {
-            try SetAsideStore(in: open.handle.path, on: fileSystem).moveIn(logAt: path, as: entry)
-            log.recordsSetAside(entry)
+            let entry = try store.moveInLog(replacedBy: opened, now: now) {
+                node.world.entropy.next()
+            }
+            if let entry { log.recordsSetAside(entry) }
         } catch {
             // Continue, because a full disk must not prevent the broker from starting. The startup then deletes the old
             // log.
-            log.warn("setAsideFailed", ["partition": name, "cause": error])
+            log.warn("setAsideFailed", ["partition": opened.partition, "cause": error])
         }
     }
 

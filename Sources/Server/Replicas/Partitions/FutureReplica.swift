@@ -228,11 +228,13 @@ package final class FutureReplica {
             // DeleteRecords can advance the log start offset until the swap. If it has, sync the future log again, so
             // that the records stay deleted after a power loss.
             guard try !log.inheritStartOffset(of: source) else { return try syncBeforeSwap() }
+            let decision = partition.decideReplacement(by: self)
+            guard decision.isPermitted else { return partition.discardReplacement() }
             let left = withSourceLog { () throws(LogError) in
                 try partition.renameForSwap(with: self)
             }
             guard let left else { return }
-            return try partition.swapLog(for: self, leaving: left)
+            return try partition.swapLog(for: self, leaving: left, decision)
         }
         // If the current log's start offset has passed the end of the future log during the sync, the next step
         // restarts the copy.

@@ -9,6 +9,14 @@ internal import Telemetry
 
 /// Replaces the current log with a complete future log.
 extension Partition {
+    /// Returns the decision of the `RemovalPolicy` about the current log, which the complete `moved` is about to replace.
+    func decideReplacement(by moved: FutureReplica) -> RemovalPolicy.Decision {
+        let end = moved.log.logEndOffset
+        let sender = moved.rebuilder == nil ? nil : followedLeadership
+        let reason: RemovalReason = sender.map { .rebuilt($0, end: end) } ?? .moved(end: end)
+        return decideRemoval(of: log.logStartOffset..<log.logEndOffset, reason)
+    }
+
     /// Durably renames the current log, so that `moved` can replace it. Returns the new path of the current log, or nil
     /// if that log has no files. Blocks briefly on disk I/O.
     func renameForSwap(with moved: FutureReplica) throws(LogError) -> String? {
@@ -91,8 +99,13 @@ extension Partition {
     /// The old log is renamed first. If the process crashes between the two renames, the next startup finds a future
     /// log without a current log and promotes it.
     ///
-    /// - Parameter path: The path of the renamed old log, or nil if it has no files.
-    func swapLog(for moved: FutureReplica, leaving path: String?) throws(LogError) {
+    /// - Parameters:
+    ///   - path: The path of the renamed old log, or nil if it has no files.
+    ///   - decision: The result of `decideReplacement`, which says whether the old log is deleted or set aside.
+    func swapLog(
+        for moved: FutureReplica, leaving path: String?, _ decision: RemovalPolicy.Decision
+    ) throws(LogError) {
+        precondition(decision.isPermitted, "the removal policy must have permitted the swap")
         let (old, oldDirectory, new) = (log, directory, moved.directory)
         precondition(
             moved.log.logEndOffset == old.logEndOffset, "the future log must have caught up")
@@ -103,10 +116,6 @@ extension Partition {
             rollBackSwap(from: path, instead: moved)
             throw error
         }
-        let end = opened.logEndOffset
-        let sender = moved.rebuilder == nil ? nil : followedLeadership
-        let reason: RemovalReason = sender.map { .rebuilt($0, end: end) } ?? .moved(end: end)
-        let decision = decideRemoval(of: old.logStartOffset..<old.logEndOffset, reason)
         old.closeWithoutSync()
         if let path {
             oldDirectory.markCheckpointsStale(name)

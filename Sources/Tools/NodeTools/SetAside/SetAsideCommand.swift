@@ -85,7 +85,7 @@ package enum SetAsideCommand: Tool {
             let entry = stored.entry
             let bytes: Int64
             do { bytes = try store.size(of: entry) } catch { throw .failed(error.description) }
-            let expiry = node.retention.map { entry.time + $0 }
+            let expiry = entry.retention(configured: node.retention).map { entry.time + $0 }
             let offsets = entry.offsets.flatMap { $0.isEmpty ? nil : $0 }
             rows.append([
                 entry.id, entry.partition.description,
