@@ -100,6 +100,8 @@ class Lag(LagTestCase):
 
         self.until("the copy", lambda: copied() == [2, 3, 3])
         source.nodes[1].kill()
+        # The source may have accepted records that the mirror has never seen.
+        self.until("an unknown lag", lambda: mirror.topic("plain")["partitions"][0]["lag"] is None)
         self.assertRegex(mirror.error_of("--stop", "--topics", ".*"), r"(?s)--exact.*--keep-copied.*3 offset\(s\)")
         self.assertEqual({topic["state"] for topic in mirror.describe()["topics"]}, {"MIRRORING"})
         mirror.tool("--stop", "--topics", "plain")

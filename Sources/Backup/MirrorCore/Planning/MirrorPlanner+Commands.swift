@@ -120,9 +120,11 @@ extension MirrorPlanner {
     {
         let patterns = try NamePatterns(command.topics)
         let excluded = try NamePatterns(mirror.definition.excludedTopics)
-        return Set(sourceTopics).subtracting(mirror.topics.map(\.name))
+        let omitted = Set(sourceTopics).subtracting(mirror.topics.map(\.name))
             .filter { !$0.text.hasPrefix("__") && patterns.matches($0) && !excluded.matches($0) }
-            .min().map { "The source also has topic \($0), which is not mirrored and stays there." }
+        guard !omitted.isEmpty else { return nil }
+        let names = Self.list(omitted.map(\.text).sorted())
+        return "These topics of the source are not mirrored and stay there: \(names)."
     }
 
     /// Returns true if a topic is still in its initial copy, and other topics have got a failover cut since that copy
@@ -239,9 +241,11 @@ extension MirrorPlanner {
             // A pattern may also match topics that have failed over earlier.
             if phase.isDetached, !isAllDetached { continue }
             guard let next = Self.phase(after: action, of: topic.state) else {
+                let advice =
+                    phase == .stopped && action == .resume ? "Use --start to mirror it again. " : ""
                 throw MirrorError(
                     "The command does not apply to topic \(topic.name), which is in the state "
-                        + "\(phase.name). \(topic.state.failure)")
+                        + "\(phase.name). \(advice)\(topic.state.failure)")
             }
             // Skip a topic that is already in the requested phase. A repeated `--switch` is the exception, because it
             // replaces the deadline.
