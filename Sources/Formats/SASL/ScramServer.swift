@@ -60,7 +60,9 @@ struct ScramServer: Sendable {
             final.binding == SharedBytes(utf8: challenge.first.header)
         else {
             throw ServerAuthenticationError(
-                cause: "the SCRAM nonce or channel binding does not match")
+                cause:
+                    "the SCRAM nonce or channel binding does not match, as with librdkafka before 2.6.1"
+            )
         }
         let text = SharedBytes(
             utf8: "\(challenge.first.bare),\(challenge.serverFirst.text),\(final.signed)")

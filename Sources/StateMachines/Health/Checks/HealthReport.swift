@@ -31,7 +31,7 @@ package struct HealthReport: Sendable {
         let unresponsive = cluster.unresponsiveBrokers
         let tolerances = cluster.partitions.map { FailureTolerance(of: $0, without: unresponsive) }
         partitionTolerance =
-            cluster.quorum.isLost
+            cluster.quorum.isLost || cluster.partitions.contains { $0.minInSync == nil }
             ? nil : tolerances.first.map { tolerances.reduce($0) { $0.lowered(to: $1) } }
     }
 

@@ -147,8 +147,10 @@ package struct StopSafety: Sendable {
     }
 
     private static func unknown(_ subject: String, _ reason: String) -> StopObstacle {
-        StopObstacle(
-            check: "unknown", reason: "The state of \(subject) could not be read: \(reason).")
+        let period = reason.hasSuffix(".") ? "" : "."
+        return StopObstacle(
+            check: "unknown",
+            reason: "The state of \(subject) could not be read: \(reason)\(period)")
     }
 
     private static func obstacle(

@@ -79,6 +79,9 @@ package struct ConnectCommand: Tool {
             throw .usage(
                 "Option --\(flag) can only be used with \(accepted.joined(separator: " or ")).")
         }
+        guard !arguments.has("yes") || arguments.has("repair") else {
+            throw .usage("Option --yes can only be used with --repair.")
+        }
         // The first signal lets a dead-letter replay finish its current transaction, and a verification send its
         // cancellation, before the tool exits.
         InterruptHandler.onSignal {
