@@ -1,5 +1,6 @@
 import ClientCore
 import Model
+import Records
 import TestSupport
 import Testing
 import WireMessages
@@ -47,5 +48,27 @@ struct ProducerTimeoutTests {
             try $0.request(ProduceRequest.self).topicData.flatMap(\.partitionData).map(\.index)
         }
         #expect(partitions.contains(2))
+    }
+
+    @Test
+    func `after a sequence gap, only the batches that were never sent get the new producer epoch`()
+        throws
+    {
+        var harness = ProducerTests().makeHarness { $0.batchBytes = 100 }
+        let value = String(repeating: "x", count: 60)
+        for token in UInt64(1)...2 { _ = try harness.send("t", 0, value: value, token: token) }
+        try harness.run()
+        harness.breakConnections(to: 1)
+        try harness.advanceTime(by: .seconds(1))
+        try harness.respondToProduce(.outOfOrderSequenceNumber)
+        _ = try harness.send("t", 0, value: value, token: 3)
+        for (epoch, sequence) in [(0, 1), (1, 0)] as [(Int16, Int32)] {
+            try harness.advanceTime(by: .milliseconds(300))
+            let batches = try harness.pendingRequests.map { try harness.batches($0)[0].batch }
+            #expect(batches.map(\.producerEpoch.rawValue) == [epoch])
+            #expect(batches.map(\.baseSequence) == [sequence])
+            try harness.respondToProduce(epoch == 0 ? .outOfOrderSequenceNumber : .none)
+        }
+        #expect(harness.deliveries.last?.outcome == .written(baseOffset: 0, appendTime: .none))
     }
 }

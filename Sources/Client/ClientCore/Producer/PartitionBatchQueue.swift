@@ -10,6 +10,15 @@ internal import Records
 /// batch that needs a retry returns to the front of the queue and blocks later batches. Brokers also check sequence
 /// numbers, so they reject an out-of-order batch rather than append it.
 final class PartitionBatchQueue {
+    /// The condition that a requested bump of the producer epoch waits for.
+    enum EpochBump {
+        /// No batch is in flight. No pending batch is in the log, so all of them get new sequence numbers.
+        case afterInFlightBatches
+        /// Every batch that has a sequence number has completed. Such a batch may be in the log, and a new sequence
+        /// number could duplicate its records.
+        case afterSequencedBatches
+    }
+
     let partition: TopicPartition
     private let configuration: ProducerConfiguration
 
@@ -28,7 +37,7 @@ final class PartitionBatchQueue {
 
     private(set) var identity: ProducerIDAndEpoch?
     private(set) var nextSequence: Int32 = 0
-    private var needsEpochBump = false
+    private var pendingEpochBump: EpochBump?
 
     /// True while the queue is in the producer's `active` list. A queue is added when it receives a record and removed
     /// when it becomes idle.
@@ -147,7 +156,7 @@ final class PartitionBatchQueue {
         guard let first = closed.first else { return false }
         guard now >= notBefore || leaderEpoch > triedEpoch else { return false }
         guard !inFlight.isEmpty else { return true }
-        guard !needsEpochBump else { return false }
+        guard pendingEpochBump == nil else { return false }
         guard inFlight.count < configuration.inFlightMax, self.connection == connection else {
             return false
         }
@@ -221,20 +230,22 @@ final class PartitionBatchQueue {
         for half in batch.splitInHalf() { reenqueue(half) }
     }
 
-    /// Requests a producer epoch bump because the broker has no state for the preceding sequence numbers. The bump
-    /// happens once no batch is in flight.
-    func requestEpochBump() { needsEpochBump = true }
+    /// Requests a producer epoch bump because the broker has no state for the preceding sequence numbers.
+    func requestEpochBump(_ bump: EpochBump) { pendingEpochBump = bump }
 
-    /// Bumps the producer epoch if that was requested and no batch is in flight. Queued batches get new sequence
-    /// numbers. If the epoch is exhausted, clears `identity` so that a new producer ID is used.
-    func bumpEpochIfNeeded() {
-        guard needsEpochBump, inFlight.isEmpty else { return }
-        needsEpochBump = false
+    /// Bumps the producer epoch if that was requested and its condition holds. Queued batches get new sequence numbers.
+    /// Returns true if the epoch is exhausted. `identity` is then nil, and the producer needs a new producer ID.
+    func bumpEpochIfNeeded() -> Bool {
+        guard let bump = pendingEpochBump, inFlight.isEmpty,
+            bump == .afterInFlightBatches || closed.allSatisfy({ $0.sequence == nil })
+        else { return false }
+        pendingEpochBump = nil
         for batch in closed { batch.resetSequence() }
         nextSequence = 0
         identity = identity.flatMap { old in
             old.epoch == .max ? nil : ProducerIDAndEpoch(id: old.id, epoch: old.epoch + 1)
         }
+        return identity == nil
     }
 
     /// Resets the sequence numbers for a transaction with a new producer epoch.

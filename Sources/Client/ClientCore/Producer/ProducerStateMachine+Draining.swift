@@ -23,7 +23,7 @@ extension ProducerStateMachine {
                 let error = ClientError.unknownPartition(queue.partition, partitionCount: count)
                 failWaiting(in: queue, with: error, effects: &effects)
             }
-            queue.bumpEpochIfNeeded()
+            bumpEpochIfNeeded(of: queue, now: now)
             queue.closeIfDue(now: now, skipsLinger: skipsLinger)
         }
         active.removeAll { queue in

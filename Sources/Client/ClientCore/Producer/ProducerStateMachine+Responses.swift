@@ -154,7 +154,8 @@ extension ProducerStateMachine {
     /// written this batch, the producer retries it in a new epoch, which restarts the sequence on every broker.
     ///
     /// A batch that may have been written fails instead. Brokers keep only the last five batches of a producer, and
-    /// only the last one after a restart, so a rejected batch may already be in the log.
+    /// only the last one after a restart, so a rejected batch may already be in the log. The producer still starts
+    /// a new epoch for later batches, which could otherwise fail for the same gap without end.
     private mutating func handleSequenceError(
         _ batch: ProducerBatch, of queue: PartitionBatchQueue, code: ErrorCode, now: Instant,
         effects: inout [ClientEffect]
@@ -165,16 +166,23 @@ extension ProducerStateMachine {
         }
         // Only the transaction coordinator may bump the epoch of a transactional producer.
         guard configuration.transactionalID == nil, !batch.mayBeWritten else {
+            if configuration.transactionalID == nil {
+                queue.requestEpochBump(.afterSequencedBatches)
+            }
             let message =
                 batch.mayBeWritten ? "An earlier attempt may have written the batch." : nil
             complete(
                 batch, of: queue, .failed(.rejected(code, message: message)), effects: &effects)
             return
         }
-        queue.requestEpochBump()
+        queue.requestEpochBump(.afterInFlightBatches)
         retry(batch, of: queue, because: code.name, now: now, effects: &effects)
-        queue.bumpEpochIfNeeded()
-        if queue.identity == nil, case .known = identity {
+        bumpEpochIfNeeded(of: queue, now: now)
+    }
+
+    /// Performs the requested epoch bump of `queue` if it is due, and requests a new producer ID if the epoch is exhausted.
+    mutating func bumpEpochIfNeeded(of queue: PartitionBatchQueue, now: Instant) {
+        if queue.bumpEpochIfNeeded(), case .known = identity {
             identity = .unknown(notBefore: now, failures: 0)
         }
     }
