@@ -1,4 +1,4 @@
-public import Model
+internal import Model
 public import Ports
 
 /// The place in a log directory that keeps records which were removed from their log, so that they can be recovered.

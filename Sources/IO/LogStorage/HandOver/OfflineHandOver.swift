@@ -194,10 +194,8 @@ public struct OfflineHandOver {
     private func removeDeletedLogs(_ paths: [String], on fileSystem: any FileSystem)
         throws(LogError)
     {
-        for path in paths
-        where try fileSystem.exists(path)
-            && PartitionLog.retainedLog(at: path, on: fileSystem) == nil
-        {
+        for path in paths where fileSystem.exists(path) {
+            guard try PartitionLog.retainedLog(at: path, on: fileSystem) == nil else { continue }
             try onDisk { () throws(FileError) in try fileSystem.removeTree(path) }
         }
     }
