@@ -259,6 +259,10 @@ class Chart(Release):
             with self.assertRaisesRegex(urllib.error.HTTPError, "401"):
                 call(url)
             call(url, {"name": f"users-{worker}", "config": config}, Authorization=login)
+            # The PodMonitor uses neither TLS nor a password.
+            metrics = url.replace("https:", "http:").replace("8083/connectors", "9404/metrics")
+            with urllib.request.urlopen(metrics, timeout=TIMEOUT) as response:
+                self.assertIn(b"kafka_connect_connect_worker_metrics_connector_count", response.read())
         client = "--bootstrap-server", f"{self.service}:9092", "--command-config", "/mnt/runtime/client.properties"
         self.tool("console-consumer", *client, "--topic", "ingest-users", "--from-beginning", "--max-messages", "1")
         self.assertEqual(self.kubectl("exec", "martlet-connect-0", "--", "ls", "/mnt/sasl").stdout, "admin\nconnect\n")

@@ -339,6 +339,28 @@ class StandaloneWorkerTests(WorkerTestCase):
             [get("/admin/loggers")[0], get("/admin/loggers", base=f"http://127.0.0.1:{port + 1}")[0]], [404, 200]
         )
 
+    def test_the_metrics_listener_serves_only_the_metrics_and_needs_no_password(self):
+        directory, port = self.path("metrics"), self.cluster.port_base + 64
+        os.mkdir(directory)
+        append(f"{directory}/users", ["ann=secret"])
+        worker = StandaloneWorker(
+            self.cluster,
+            directory,
+            port,
+            rest_basic_auth_file=f"{directory}/users",
+            metrics_listener=f"127.0.0.1:{port + 1}",
+        )
+        worker.is_ready = lambda: " started " in worker.log() or self.assertIsNone(worker.process.poll(), worker.log())
+        self.addCleanup(worker.kill)
+        worker.start()
+        status, _, text = fetch(f"http://127.0.0.1:{port + 1}/metrics")
+        self.assertEqual(status, 200)
+        self.assertIn("kafka_connect_connect_worker_metrics_connector_count", text)
+        self.assertEqual(fetch(f"http://127.0.0.1:{port}/metrics")[0], 401)
+        login = "Basic " + base64.b64encode(b"ann:secret").decode()
+        for path in "/", "/connectors", "/admin/loggers", "/metrics/../connectors":
+            self.assertEqual(fetch(f"http://127.0.0.1:{port + 1}{path}", Authorization=login)[0], 404, path)
+
     def test_a_standalone_worker_starts_a_connector_from_the_command_line_unless_the_offsets_file_is_corrupt(self):
         directory = self.path("files")
         os.mkdir(directory)

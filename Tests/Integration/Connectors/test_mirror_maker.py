@@ -438,6 +438,8 @@ class InvalidFiles(unittest.TestCase):
             ({"A.bootstrap.servers": None}, [], "Set A.bootstrap.servers."),
             ({}, ["--clusters", "C"], "The cluster 'C' in --clusters"),
             ({"A->B.topics": "orders("}, [], "A->B: Invalid value orders( for configuration topics"),
+            ({"B.metrics.listener": "127.0.0.1:0"}, [], "does not support metrics.listener"),
+            ({"B.metrics.listener": "http://localhost:1"}, [], "must have the form host:port"),
             ({"replication.factor": 70000}, [], "configuration replication.factor"),
             ({"replication.policy.class": "com.example.Policy"}, [], "Martlet cannot load Java classes."),
             ({"A.consumer.isolation.level": "some"}, [], "must be read_committed or read_uncommitted"),

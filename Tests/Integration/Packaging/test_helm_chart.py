@@ -501,6 +501,7 @@ class Pods(unittest.TestCase):
         call = self.assert_console_lists_topic(f"http://{SERVICE}:9644")
         self.assertIsInstance(call("backup")["backup"]["ageMs"], int)
         self.assertEqual([cluster.get("error") for cluster in call("connectors")["clusters"]], [None])
+        self.assertIn("kafka_connect_connect_worker_metrics_connector_count", self.scrape(worker))
 
     @isolated
     def test_a_broker_beyond_the_controllers_joins_the_cluster(self):

@@ -15,6 +15,17 @@ final class RESTFrontend: Sendable {
     /// The endpoints that a listener serves.
     enum Scope {
         case all, withoutAdmin, admin
+        /// Only `/metrics`, which needs no authentication on this listener.
+        case metrics
+
+        func includes(_ path: [String]) -> Bool {
+            switch self {
+            case .all: true
+            case .withoutAdmin: path.first != "admin"
+            case .admin: path.first == "admin"
+            case .metrics: path == ["metrics"]
+            }
+        }
     }
 
     /// The prefix of the events in the audit log.
@@ -41,6 +52,7 @@ final class RESTFrontend: Sendable {
     func handle(
         _ request: HTTPRequest, scope: Scope, _ respond: @escaping @Sendable (HTTPResponse) -> Void
     ) {
+        if scope == .metrics { return route(request, of: nil, scope: scope, respond) }
         // Requests from other workers bypass the thread pool, whose threads may all be waiting for those same workers.
         if scope != .admin, Herder.isInternal(request) {
             return api.herder.post { $0.handleInternal(request, respond: respond) }
@@ -67,8 +79,7 @@ final class RESTFrontend: Sendable {
         _ request: HTTPRequest, of user: Identifier?, scope: Scope,
         _ respond: @escaping @Sendable (HTTPResponse) -> Void
     ) {
-        let isServed = scope == .all || (scope == .admin) == (request.segments.first == "admin")
-        switch isServed ? RESTAPI.router.match(request) : .notFound {
+        switch scope.includes(request.segments) ? RESTAPI.router.match(request) : .notFound {
         case .notFound: respond(RequestError(404, "HTTP 404 Not Found").response)
         case .methodNotAllowed(let methods):
             var response = RequestError(405, "HTTP 405 Method Not Allowed").response

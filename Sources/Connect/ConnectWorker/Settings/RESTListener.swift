@@ -28,6 +28,14 @@ struct RESTListener: Hashable, Sendable {
                 scheme: scheme, host: authority[..<colon].filter { !"[]".contains($0) }, port: port)
         }
     }
+
+    /// Parses `metrics.listener`, which has no scheme, like the broker's setting. Returns nil for an empty value.
+    static func parse(metricsAddress text: String) throws(InvalidValue) -> RESTListener? {
+        guard !text.isEmpty else { return nil }
+        let invalid = InvalidValue("The value must have the form host:port.")
+        guard !text.contains("/") else { throw invalid }
+        do { return try parse(["http://" + text])[0] } catch { throw invalid }
+    }
 }
 
 /// The parser of `response.http.headers.config` (KIP-577).

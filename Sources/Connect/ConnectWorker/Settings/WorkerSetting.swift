@@ -91,6 +91,10 @@ package enum WorkerSetting {
         "admin.listeners",
         "The URLs that serve the /admin endpoints. The default is `listeners`. An empty list disables the endpoints."
     ).map(RESTListener.parse).optional()
+    static let metricsListener = ConfigKey.string(
+        "metrics.listener", default: "",
+        "The host:port of a plain HTTP listener that serves only /metrics, without authentication."
+    ).map(RESTListener.parse(metricsAddress:))
     static let advertisedHost = ConfigKey.string(
         "rest.advertised.host.name", default: "",
         "The host name at which other workers reach this worker.")
@@ -187,7 +191,8 @@ package enum WorkerSetting {
         bootstrapServers, keyConverter, valueConverter, headerConverter, flushInterval,
         flushTimeout, shutdownTimeout, restartBackoff, restartBackoffMax, restartAttempts,
         tasksLimit, tracksTopics, allowsTopicReset, createsTopics, overridePolicy,
-        overrideAllowlist, listeners, adminListeners, advertisedHost, advertisedPort,
+        overrideAllowlist, listeners, adminListeners, metricsListener, advertisedHost,
+        advertisedPort,
         advertisedScheme, extensions, credentialsFile, allowedHosts, allowedOrigins, allowedMethods,
         responseHeaders,
     ]

@@ -52,6 +52,13 @@ package final class DedicatedWorker: Sendable {
             }
         }
         guard let first = properties.first else { return }
+        guard properties.allSatisfy({ $0.config[WorkerSetting.metricsListener] == nil }) else {
+            throw ConnectError(
+                .config, "A dedicated MirrorMaker does not support metrics.listener.",
+                remedy:
+                    "Set dedicated.mode.enable.internal.rest=true, and scrape /SOURCE/TARGET/metrics."
+            )
+        }
         let (writer, shutdown) = try ConnectWorker.prepareProcess()
         defer { LogWriter.flush() }
         let logging = Logging(clock: { SystemClock.wall() }, sink: { writer.write($0) })

@@ -104,9 +104,12 @@ final class RunningWorker: Sendable {
     ) throws -> (servers: [HTTPServer], listeners: [RESTListener]) {
         let admin = properties.config[WorkerSetting.adminListeners]
         let regular = properties.config[WorkerSetting.listeners]
-        let scoped: [(RESTListener, RESTFrontend.Scope)] =
+        var scoped: [(RESTListener, RESTFrontend.Scope)] =
             regular.map { ($0, admin == nil ? .all : .withoutAdmin) }
             + (admin ?? []).map { ($0, .admin) }
+        if let metrics = properties.config[WorkerSetting.metricsListener] {
+            scoped.append((metrics, .metrics))
+        }
         let servers = try scoped.map { listener, scope in
             let prefixes =
                 (scope == .admin ? ["admin.listeners.https."] : []) + ["listeners.https."]

@@ -66,6 +66,7 @@ super.users=User:{{ prepend .Values.sasl.superUsers .Values.sasl.nodeUser | join
 {{- define "martlet.connectProperties" -}}
 bootstrap.servers={{ include "martlet.bootstrapServers" . }}
 group.id=connect
+metrics.listener=0.0.0.0:9404
 {{- range $kind, $topic := dict "config" "connect-configs" "offset" "connect-offsets" "status" "connect-status" }}
 {{ $kind }}.storage.topic={{ $topic }}
 {{ $kind }}.storage.replication.factor={{ min 3 (int $.Values.replicas) }}

@@ -7,7 +7,7 @@
   (dict "name" "POD_DOMAIN" "value" (include "martlet.podDomain" .)) }}
 {{- $probe := dict "exec" (dict "command" (list "curl" "--fail" "--silent" "--show-error" "--config" "/mnt/runtime/probe")) }}
 {{- $container := dict
-  "ports" (list (dict "name" "rest" "containerPort" 8083))
+  "ports" (list (dict "name" "rest" "containerPort" 8083) (dict "name" "metrics" "containerPort" 9404))
   "readinessProbe" (merge $probe .Values.readinessProbe)
   "resources" $connect.resources }}
 # Workers forward requests to each other. A StatefulSet gives them names for which the nodes' certificate is valid.
