@@ -34,13 +34,17 @@ def compose_commands():
 class ComposeTest(unittest.TestCase):
     """A test with one Compose project, which is removed with its volumes afterwards."""
 
-    def up(self, file=None, *services, command=None, **variables):
-        """Starts a file of `files/`, or what `.env` in the repository root selects."""
+    def select(self, file=None, command=None, **variables):
+        """Selects a file of `files/`, or the files that `.env` in the repository root names, and starts nothing."""
         self.command = (command or compose_commands()[0]).split()
         self.environment = {**os.environ, "COMPOSE_PROJECT_NAME": "martlet-test", **variables}
         if file:
             self.environment["COMPOSE_FILE"] = os.path.join(HERE, "files", file)
         self.addCleanup(self.compose, "down", "--volumes", "--timeout", "1")
+
+    def up(self, file=None, *services, command=None, **variables):
+        """Selects the files as `select` does, and starts their services."""
+        self.select(file, command, **variables)
         self.compose("up", "-d", *services, timeout=600)
 
     def compose(self, *arguments, **options):

@@ -20,6 +20,13 @@ def readme_commands():
         return re.findall(r"(?m)^docker compose (.*?)(?: +#.*)?$", file.read())
 
 
+def documented_scripts(page, heading):
+    """Returns the blocks of commands in a section of a page in docs/operations."""
+    with open(os.path.join(ROOT, "docs", "operations", page)) as file:
+        section = file.read().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    return re.findall(r"(?s)```sh\n(.*?)```", section)
+
+
 class Walkthrough(ComposeTest):
     def walk(self, command):
         up, create, produce, kill, describe, consume, start, down = [line.split() for line in readme_commands()]
@@ -61,8 +68,7 @@ class Walkthrough(ComposeTest):
 
 class Backup(ComposeTest):
     def test_the_documented_commands_restore_the_cluster_from_the_backup_service(self):
-        with open(os.path.join(ROOT, "docs", "operations", "backup-deployments.md")) as file:
-            start, restore = re.findall(r"```sh\n(.*?)```", file.read(), re.S)[:2]
+        start, restore = documented_scripts("backup-deployments.md", "Docker Compose")
         self.up(COMPOSE_FILE=re.search(r"COMPOSE_FILE=(\S+)", start)[1])
         self.wait_until("healthy", *BROKERS)
         topic = "--bootstrap-server localhost:9092 --topic t"
@@ -87,6 +93,50 @@ class Backup(ComposeTest):
         consumed = self.execute("kafka-2", f"martlet console-consumer {topic} --from-beginning --max-messages 1")
         self.assertEqual(consumed.stdout.split(), ["kept"])
         self.wait_for("a point of the restored cluster", listing)
+
+
+class DeclaredResources(ComposeTest):
+    def test_the_documented_command_applies_a_directory_and_changes_partitions_only_with_consent(self):
+        (script,) = documented_scripts("declared-resources.md", "Apply the files to a local cluster")
+        directory = self.enterContext(tempfile.TemporaryDirectory())
+        # The container has another user ID than this process.
+        os.chmod(directory, 0o755)
+
+        def apply(partitions, *flags):
+            topic = {"apiVersion": "kafka.strimzi.io/v1", "kind": "KafkaTopic", "metadata": {"name": "t"}}
+            with open(os.path.join(directory, "topic.yaml"), "w") as file:
+                json.dump(topic | {"spec": {"partitions": partitions}}, file)
+            run_command, *arguments = script.removeprefix("docker compose").split()
+            return self.compose(run_command, "-T", *arguments, *flags, check=False)
+
+        def partition_count():
+            described = self.execute("kafka-1", "martlet topics --bootstrap-server localhost:9092 --describe --topic t")
+            return described.stdout.count("Partition: ")
+
+        self.up(MARTLET_RESOURCES=directory)
+        self.assertIn("applied: create topic t", apply(1).stdout)
+        self.assertEqual(apply(1, "--dry-run").returncode, 0)
+        self.assertNotEqual(apply(2).returncode, 0)
+        self.assertEqual(partition_count(), 1)
+        self.assertEqual(apply(2, "--yes").returncode, 0)
+        self.wait_for("the second partition", lambda: partition_count() == 2)
+
+
+class TwoSites(ComposeTest):
+    def test_the_tutorial_fails_over_to_the_second_site(self):
+        start, kill = documented_scripts("two-sites.md", "With Docker Compose")
+        write, watch, fail_over = (
+            "".join(documented_scripts("two-sites.md", heading))
+            for heading in ("Write to site a", "Watch site b", "Fail over")
+        )
+        self.select(COMPOSE_FILE=re.search(r"COMPOSE_FILE=(\S+)", start)[1])
+        script = "".join([start, write, watch, kill, fail_over]).replace("docker compose", " ".join(self.command))
+        script = script.replace("--network host martlet", f"--network host {IMAGE}")
+        output = run("bash", "-euc", script, cwd=ROOT, env=self.environment, timeout=600).stdout
+        self.assertRegex(output, r"dr +\d+ MIRRORING")
+        self.assertIn("The topics are writable.", output)
+        self.assertEqual(output.splitlines()[-2:], ["third", "fourth"])
+        self.assertEqual(self.states("mirror"), ["exited 0"])
 
 
 class Platform(ComposeTest):
