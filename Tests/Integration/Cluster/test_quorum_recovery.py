@@ -146,6 +146,22 @@ class NewCluster(QuorumTest):
         self.assertFalse(first.is_ready() or second.is_ready())
         self.serve(last)
 
+    def test_a_cluster_is_healthy_as_soon_as_a_late_voter_has_joined(self):
+        self.cluster = self.enterContext(Combined(dynamic=True))
+        first, second, last = self.cluster.nodes.values()
+        self.cluster.format()
+        self.start(first, second)
+        for node in first, second:
+            self.logged(node, "is waiting for voter")
+        # The waiting nodes keep fetching from each other. The health model reports failures that last ten seconds.
+        time.sleep(10)
+        self.serve(last)
+        poll_until("three ready nodes", lambda: first.is_ready() and second.is_ready(), LIMIT)
+        status = run("status", "--bootstrap-server", self.cluster.bootstrap, check=False).stdout
+        self.assertIn("Quorum: leader", status)
+        self.assertNotIn("requests-failing", status)
+        self.assertNotIn("clientRequestsFailing", first.tail(100_000) + second.tail(100_000))
+
     def test_a_majority_forms_a_cluster_with_the_override(self):
         self.cluster = self.enterContext(Combined())
         first, second, last = self.cluster.nodes.values()

@@ -73,6 +73,9 @@ package final class RequestMonitor: Sendable {
     ) {
         if isAuditEnabled, AuditedActions.covers(api) { audit(request(), errors: errors) }
         guard let errors, errors.count > 0, !isFromNode else { return }
+        // Only nodes fetch the metadata log. While the quorum has no leader, their failed fetches are the search for
+        // that leader, and the quorum's own checks report the missing leader.
+        if api == .fetch, errors.entries.first?.resource == "\(TopicPartition.metadata)" { return }
         let request = request()
         if let entry = errors.entries.first(where: { Self.isCoordinatorFailure($0.code, of: api) })
         {
