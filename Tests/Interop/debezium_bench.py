@@ -2,8 +2,9 @@
 
 Both capture the same table of PostgreSQL or MySQL with JsonConverter. The first round warms up the JVM and is not
 reported. CPU time is that of the worker process alone. Without KAFKA_HOME and DEBEZIUM_HOME, only Martlet is measured.
-Martlet's worker also checks a table, and repairs 0.3 % of its rows. A check should cost at most twice the CPU time of
-the snapshot, and a repair at most twice the CPU time of the check. `make bench` and `make debezium-bench` run this script.
+Martlet's worker also checks a table, and repairs 0.3 % of its rows. The script exits with 1 if the check costs more than
+twice the CPU time of the snapshot, or the repair more than twice the CPU time of the check. `make bench` and
+`make debezium-bench` run this script.
 """
 
 import argparse
@@ -12,6 +13,7 @@ import json
 import os
 import statistics
 import subprocess
+import sys
 import tempfile
 
 from confluent_kafka import TopicPartition
@@ -23,6 +25,7 @@ from support.connect.databases import MySQL, PostgreSQL, eventually
 from support.connect.standalone_worker import StandaloneWorker, TopicReader, peak_mebibytes
 
 TRANSACTION_ROWS = 100
+COST_RATIO_MAX = 2
 
 
 class PostgresWorkload:
@@ -108,7 +111,8 @@ def measure(worker, name, workload, reader, rows):
 
 
 def measure_verification(worker, workload, reader, rows):
-    """Prints the CPU time of a snapshot, of a check of the same table, and of a repair that includes its own check."""
+    """Prints the CPU time of a snapshot, of a check of the same table, and of a repair that includes its own check.
+    Returns the larger of the two ratios."""
     name, server = "verified", workload.server
 
     def cost(action):
@@ -120,19 +124,22 @@ def measure_verification(worker, workload, reader, rows):
         worker.create(name, workload.settings(name))
         wait_for_events(worker, name, workload, reader, rows)
 
-    def verify(*options):
+    def verify(*options, repaired_rows=0):
         command = [BINARY, "connect", "verify", name, "--url", worker.url, "--json", *options]
         result = json.loads(subprocess.run(command, capture_output=True, timeout=3600).stdout)
         assert result["outcome"] == "equal", result
+        assert [(each["rows"], each["repaired"]) for each in result["tables"]] == [(rows, repaired_rows)], result
 
     server.sql(f"CREATE DATABASE {name}")
     server.sql(f"{workload.TABLE}; {workload.ROWS.format(1, rows)}", name)
     reading, check = cost(snapshot), cost(verify)
     server.sql(workload.UNLOGGED_UPDATE, name)
-    repair = cost(lambda: verify("--repair", "--yes"))
+    ((lost,),) = server.sql("SELECT count(*) FROM orders WHERE status = 'lost'", name)
+    repair = cost(lambda: verify("--repair", "--yes", repaired_rows=int(lost)))
     print(f"{f'snapshot of {rows} rows, CPU-seconds':44}{reading:8.2f}")
-    print(f"{'check, CPU-seconds':44}{check:8.2f}{check / reading:8.2f} times the snapshot (target: at most 2)")
-    print(f"{'repair, CPU-seconds':44}{repair:8.2f}{repair / check:8.2f} times the check (target: at most 2)")
+    print(f"{'check, CPU-seconds':44}{check:8.2f}{check / reading:8.2f} times the snapshot")
+    print(f"{'repair, CPU-seconds':44}{repair:8.2f}{repair / check:8.2f} times the check")
+    return max(check / reading, repair / check)
 
 
 def main():
@@ -183,13 +190,15 @@ def main():
             [*map(statistics.median, zip(*results[name][1:])), peak_mebibytes(worker.process)]
             for name, worker in workers.items()
         ]
-        measure_verification(workers["martlet"], workload, reader, options.verified_rows)
+        ratio = measure_verification(workers["martlet"], workload, reader, options.verified_rows)
     print(f"{options.database:34}{'Martlet':>10}{'Debezium':>10}{'ratio':>8}")
     labels = "snapshot rows per CPU-second", "streamed rows per CPU-second", "peak memory, MiB"
     for label, ours, *theirs in zip(labels, *table):
         print(f"{label:34}{ours:10.0f}", *(f"{other:9.0f}{ours / other:8.2f}" for other in theirs))
     if len(table) == 1:
         print("Debezium was not measured. Set KAFKA_HOME and DEBEZIUM_HOME to compare with it.")
+    if ratio > COST_RATIO_MAX:
+        sys.exit(f"The check or the repair has cost more than {COST_RATIO_MAX} times the step before it.")
 
 
 if __name__ == "__main__":

@@ -165,6 +165,21 @@ struct TableCheckLedgerTests {
         #expect(summaries == ["a VERIFIED", "a UNVERIFIED!"])
     }
 
+    @Test(
+        arguments: [
+            ("1", "2", "a UNVERIFIED!"), ("1", "1", "a VERIFIED"), (nil, "1", "a VERIFIED"),
+            ("1", nil, "a VERIFIED"),
+        ] as [(String?, String?, String)])
+    func `a comparison verifies a table after a rewrite only if its storage was not replaced`(
+        before: String?, after: String?, expected: String
+    ) throws {
+        var ledger = TableCheckLedger()
+        _ = ledger.update(to: ["a": .init(definition: "1", logging: "1", storage: before)])
+        ledger = try restored(ledger)
+        _ = ledger.update(to: ["a": .init(definition: "2", logging: "1", storage: after)])
+        #expect(summaryAfterCheck(ledger) == expected)
+    }
+
     @Test
     func
         `a loss of events applies to the tables that the ledger has not listed or could not store`()

@@ -118,6 +118,7 @@ class Histories:
         # The status can list this table only after the task has seen the effects of all earlier steps.
         self.sql(self.histories[0].script(self.histories[0].add_empty_table()))
         differing = self.wait_until_status_is_correct(allows_differences=not repairs_itself)
+        states = {"after the history": self.count_states()}
         if not repairs_itself:
             self.random.choice([self.repair_during_writes, self.repair_without_writes])()
             self.wait_until_status_is_correct()
@@ -125,11 +126,17 @@ class Histories:
         self.is_acknowledged = True
         self.wait_until_status_is_correct()
         self.assert_outbox_has_only_its_events()
-        found = self.check_log(self.worker.log()[log_start:], differing)
-        states = collections.Counter(each["state"] for each in self.tables().values())
-        print(f"the checks found differences in {len(found)} tables, and the final states are {dict(states)}")
+        states["after the repair and clear-warnings"] = self.count_states()
+        log = self.worker.log()[log_start:]
+        found = self.check_log(log, differing)
+        repaired = [int(rows) for rows in re.findall(r"tableChecked .*repairedRows=([1-9]\d*)", log)]
+        totals = {"tables that differed": len(found), "repairs": len(repaired), "repaired rows": sum(repaired)}
+        print(json.dumps(states | totals))
         if batch == 0:
             self.assert_oracle_finds_unnoticed_changes()
+
+    def count_states(self):
+        return collections.Counter(each["state"] for each in self.tables().values())
 
     def choose_settings(self):
         self.pipeline, self.converter = self.random.choice(PIPELINES), self.random.choice(self.converters)

@@ -258,6 +258,21 @@ class Publications(CaptureTestCase):
         self.wait_for_tables({"public.fresh": "VERIFIED", "public.items": "VERIFIED"})
         self.assertNotIn("warnings", self.status())
 
+    def test_no_comparison_verifies_a_table_with_a_toast_table_that_was_unlogged_while_the_task_was_stopped(self):
+        setup = (
+            "CREATE TABLE loaded (id int PRIMARY KEY, note text); CREATE TABLE vacuumed (LIKE loaded INCLUDING ALL);"
+        )
+        self.prepare_publication("unlogged", "FOR ALL TABLES", setup)
+        self.start_streaming()
+        verified = {f"public.{table}": "VERIFIED" for table in ("items", "loaded", "vacuumed")}
+        self.wait_for_tables(verified)
+        self.while_stopped("""ALTER TABLE loaded SET UNLOGGED; INSERT INTO loaded VALUES (1); DELETE FROM loaded;
+            ALTER TABLE loaded SET LOGGED; VACUUM FULL vacuumed; TRUNCATE vacuumed;
+            ALTER TABLE items SET UNLOGGED; DELETE FROM items WHERE id = 1; ALTER TABLE items SET LOGGED""")
+        # The table `items` has no TOAST table, so only the comparison of its rows shows the loss.
+        self.wait_for_tables(verified | {"public.loaded": "UNVERIFIED", "public.items": "DIFFERS"})
+        self.wait_for_status("public.loaded may be incomplete. The table was rewritten, and may have been unlogged")
+
 
 class Sessions(CaptureTestCase):
     def test_paused_connector_does_not_block_a_fast_shutdown_of_postgresql(self):

@@ -4,7 +4,7 @@ internal import ConnectVerification
 internal import SQLClient
 
 /// The query that detects DDL, which PostgreSQL's replication stream does not report (docs/design/capture.md). The
-/// query computes a fingerprint with two parts for each table.
+/// query computes a fingerprint with three parts for each table.
 ///
 /// The part `definition` consists of the `xmin` of each catalog row that defines or publishes the table or one of its
 /// partitions. An `xmin` also reveals a change that was later reverted. The query uses the table's row in `pg_type`
@@ -15,10 +15,25 @@ internal import SQLClient
 /// only if the stream may have omitted changes. `ChangeDecoder` detects the changes that were made while the table had
 /// another name.
 ///
+/// The part `storage` is the OID of the table's TOAST table. `SET UNLOGGED` and `SET LOGGED` can both run between two
+/// queries. Each of these statements gives the table a new TOAST table, whereas `TRUNCATE`, `VACUUM FULL` and `CLUSTER`
+/// keep the OID. The part is omitted if the publication names the table, because PostgreSQL then rejects `SET UNLOGGED`.
+///
 /// Adding a table to a publication does not wait for the transactions that are writing to the table. The stream omits
 /// the changes that these transactions have already made. The fingerprint therefore also shows whether such a
 /// transaction is still open, so that the table is compared with its topic again when the transaction has ended.
 struct TableFingerprints {
+    private struct Versions {
+        /// The versions of the catalog rows that define the table.
+        let definition: String
+        /// The versions of the catalog rows that publish the table.
+        let publication: String
+        /// The number of rows that have been inserted, updated or deleted.
+        let writes: String
+        /// The OID of the TOAST table, or nil if the table has no TOAST table or cannot become unlogged.
+        let toastTable: String?
+    }
+
     let catalog: PostgresCatalog
     let coverage: PublicationCoverage
 
@@ -49,16 +64,14 @@ struct TableFingerprints {
                     table,
                     TableCheckLedger.Fingerprint(
                         definition: definition.joined(separator: " "),
-                        logging: logging.joined(separator: " "))
+                        logging: logging.joined(separator: " "),
+                        storage: versions[table.id]?.toastTable)
                 )
             }
     }
 
-    /// Returns three texts for each table, by OID: the versions (`xmin`) of the catalog rows that define the table, the
-    /// versions of the catalog rows that publish the table, and the number of rows that were written to the table.
-    private func readVersions() throws -> [UInt32: (
-        definition: String, publication: String, writes: String
-    )] {
+    /// Returns the versions of each table by the table's OID.
+    private func readVersions() throws -> [UInt32: Versions] {
         let hasFilters = catalog.connection.serverVersion >= 150_000
         // The row in `pg_depend` changes when a table moves out of a published schema, and when the table moves back.
         let schemas = """
@@ -94,13 +107,18 @@ struct TableFingerprints {
                     (SELECT string_agg(r.xmin::text, ',' ORDER BY r.oid) FROM pg_publication_rel r
                         WHERE prpubid = p.oid AND prrelid = ANY (lineage))),
                 (pg_stat_get_tuples_inserted(c.oid) + pg_stat_get_tuples_updated(c.oid)
-                    + pg_stat_get_tuples_deleted(c.oid))::text
+                    + pg_stat_get_tuples_deleted(c.oid))::text,
+                (SELECT c.reltoastrelid::text WHERE c.relkind = 'r' AND c.reltoastrelid <> 0
+                    AND NOT EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = c.oid))
             FROM pg_class c LEFT JOIN pg_publication p ON pubname = \(settings[PostgresKeys.publication]),
                 LATERAL (SELECT ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid)) || c.oid) l(lineage)
             WHERE c.relkind IN ('r', 'p') AND c.oid >= 16384 AND c.relpersistence <> 't'
             """
-        let rows = try catalog.connection.rows(query, count: 4).map {
-            ($0[0].objectID, ($0[1].text ?? "", $0[2].text ?? "", $0[3].text ?? ""))
+        let rows = try catalog.connection.rows(query, count: 5).map { row in
+            let versions = Versions(
+                definition: row[1].text ?? "", publication: row[2].text ?? "",
+                writes: row[3].text ?? "", toastTable: row[4].text)
+            return (row[0].objectID, versions)
         }
         return Dictionary(rows) { first, _ in first }
     }

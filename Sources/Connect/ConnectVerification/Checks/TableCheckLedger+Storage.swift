@@ -33,7 +33,9 @@ extension TableCheckLedger {
             let digests = parts[0].split(separator: ".", omittingEmptySubsequences: false)
             let fingerprint = digests[0].split(separator: "/", omittingEmptySubsequences: false)
                 .map(String.init)
-            var entry = Entry(fingerprint: fingerprint[0], logging: fingerprint.dropFirst().first)
+            var entry = Entry(
+                fingerprint: fingerprint[0], logging: fingerprint.dropFirst().first,
+                storage: fingerprint.dropFirst(2).first)
             if digests.count >= 3 {
                 entry.topic = TopicDigest(
                     name: String(digests[1]), id: String(digests[2]),
@@ -54,7 +56,8 @@ extension TableCheckLedger {
     /// Returns the tables' verification state as JSON text for the source offset.
     ///
     /// The entry of a table has the form `DIGESTS:CHECK_TIME:DIFFERING_ROWS:FLAGS`. `DIGESTS` has the form
-    /// `definition/logging.topicName.topicID`, and ends with `.e` if records of the topic have expired.
+    /// `definition/logging/storage.topicName.topicID` without the unknown parts, and ends with `.e` if records of the
+    /// topic have expired.
     package func stored(settingsDigest: String) -> String {
         // Store the tables that have a warning first, because the size limit may cut off the list, and a restarted task
         // cannot detect the cause of such a warning again.
@@ -109,7 +112,8 @@ extension TableCheckLedger {
         let time = entry.checkedAt.map { String($0) } ?? ""
         var topic = entry.topic.map { ".\($0.name).\($0.id)" } ?? ""
         if entry.topic?.hasExpiredRecords == true { topic += ".e" }
-        let logging = entry.logging.map { "/\($0)" } ?? ""
-        return [entry.fingerprint + logging + topic, time, rows, flags].joined(separator: ":")
+        let fingerprint = [entry.fingerprint, entry.logging, entry.storage].compactMap { $0 }
+        return [fingerprint.joined(separator: "/") + topic, time, rows, flags].joined(
+            separator: ":")
     }
 }

@@ -27,7 +27,7 @@ package struct TableCheckLedger: Sendable {
         package static let intermediate = Ticket(sequence: -1)
     }
 
-    /// Two texts that summarize a captured table's definition and how the database logs the table's changes. If either
+    /// The texts that summarize a captured table's definition and how the database logs the table's changes. If any
     /// text changes, the table must be compared with its topic again.
     package struct Fingerprint: Sendable {
         /// A text that changes with each DDL statement that can change the table's rows. Comparing the table with its
@@ -36,9 +36,12 @@ package struct TableCheckLedger: Sendable {
         /// A text that changes if the database's log may have omitted inserts, updates or deletes of the table for some
         /// time.
         let logging: String
+        /// A text that changes with each rewrite of the table that may have ended a period without logging, or nil if
+        /// the catalog has no such text for the table. A change from nil or to nil is no evidence of a rewrite.
+        let storage: String?
 
-        package init(definition: String, logging: String) {
-            (self.definition, self.logging) = (definition, logging)
+        package init(definition: String, logging: String, storage: String? = nil) {
+            (self.definition, self.logging, self.storage) = (definition, logging, storage)
         }
     }
 
@@ -66,6 +69,8 @@ package struct TableCheckLedger: Sendable {
         /// The digest of `Fingerprint.logging`, or nil if the connector has not yet reported a fingerprint for the
         /// table.
         var logging: String?
+        /// The digest of `Fingerprint.storage`.
+        var storage: String?
         /// The table's topic, with the state that the topic had when it was last listed.
         var topic: TopicDigest?
         var outcome: Outcome?
@@ -83,6 +88,7 @@ package struct TableCheckLedger: Sendable {
     /// The maximum length of `absentTables`, which lists the tables that are no longer captured.
     private static let absentTablesMax = 100
     private static let loggingDigestLength = 6
+    private static let storageDigestLength = 4
     private static let retryDelayMin: Int64 = 1_000
     private static let retryDelayMax: Int64 = 600_000
     /// The pause between two comparisons of a table that a recurring event triggers, as a multiple of the time that the
@@ -133,8 +139,14 @@ package struct TableCheckLedger: Sendable {
     private mutating func update(_ table: String, to fingerprint: Fingerprint) {
         let definition = Self.digest(of: fingerprint.definition)
         let logging = String(Self.digest(of: fingerprint.logging).suffix(Self.loggingDigestLength))
+        let storage = fingerprint.storage.map {
+            String(Self.digest(of: $0).suffix(Self.storageDigestLength))
+        }
         let known = entries[table]
-        guard known?.fingerprint != definition || known?.logging != logging else { return }
+        guard
+            known?.fingerprint != definition || known?.logging != logging
+                || known?.storage != storage
+        else { return }
         if absentTables.contains(table) {
             recordLostEvents(in: table, because: "The table was not captured for some time")
         } else if let earlier = known?.logging, earlier != logging {
@@ -143,6 +155,10 @@ package struct TableCheckLedger: Sendable {
                 because:
                     "The table was replaced, or its changes were not logged or published for some time"
             )
+        } else if let earlier = known?.storage, let storage, earlier != storage {
+            recordLostEvents(
+                in: table,
+                because: "The table was rewritten, and may have been unlogged before the rewrite")
         } else if known?.logging == nil, let unlistedLoss {
             recordLostEvents(in: table, because: unlistedLoss)
         } else if let known {
@@ -155,6 +171,7 @@ package struct TableCheckLedger: Sendable {
         }
         entries[table]?.fingerprint = definition
         entries[table]?.logging = logging
+        entries[table]?.storage = storage
         version += 1
     }
 

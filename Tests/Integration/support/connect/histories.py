@@ -5,6 +5,7 @@ The other steps change rows without change events. A third of the histories have
 """
 
 import random
+import re
 
 TEXT_KEYS = ["a", "A", "á", "a ", "ß", "ss", "😀", "😁", "é", "e\u0301", "o''b", "0", "00", "Z", "ı", "i"]
 LONG_KEYS = ["x" * 600 + f"{number:02}" for number in range(16)]
@@ -260,6 +261,8 @@ class PostgreSQLHistory(History):
     def __init__(self, seed, lists_tables):
         super().__init__(seed)
         self.lists_tables = lists_tables
+        # Only an unbounded or long column gives `items` a TOAST table.
+        self.has_toast_table = bool(re.search(r"text|bytea|700", self.key_definition))
 
     def setup(self):
         publish = self.script(self.publish("items, parts, children" + ", notes" * self.writes_notes))
@@ -284,7 +287,16 @@ class PostgreSQLHistory(History):
         return [f"ALTER PUBLICATION dbz_publication ADD TABLE {table}"] if self.lists_tables else []
 
     def rebuild(self):
-        return self.alter("items", "ALTER TABLE items ALTER version TYPE int USING version + 0")
+        if self.random.random() < 0.5:
+            return self.rewrite("ALTER TABLE items ALTER version TYPE int USING version + 0")
+        index = f"i{self.next_number()}"
+        return self.alter("items", f"CREATE INDEX {index} ON items (version)", f"CLUSTER items USING {index}")
+
+    def rewrite(self, statement):
+        """Runs a statement that replaces the TOAST table of `items`, as SET LOGGED does."""
+        if self.has_toast_table and not self.lists_tables:
+            self.unprovable.add("items")
+        return self.alter("items", statement)
 
     def replace_partition(self, name):
         bounds = "FOR VALUES FROM ({}) TO ({})".format(*PARTITIONS[name])
@@ -304,14 +316,15 @@ class PostgreSQLHistory(History):
 
     def write_unpublished(self):
         if not self.lists_tables:
-            # Afterwards, the catalog shows only that the table was rewritten, as it does after VACUUM FULL.
             missed, writes = set(self.missed), self.write_to("items")
-            self.missed, self.unprovable = missed, self.unprovable | {"items"}
+            # Without a TOAST table, the catalog afterwards shows only a new file, as it does after VACUUM FULL.
+            if not self.has_toast_table:
+                self.missed, self.unprovable = missed, self.unprovable | {"items"}
             return ["ALTER TABLE items SET UNLOGGED", *writes, "ALTER TABLE items SET LOGGED"]
         return ["ALTER PUBLICATION dbz_publication DROP TABLE items", *self.write_to("items"), *self.publish("items")]
 
     def rewrite_values(self):
-        return self.alter("items", "ALTER TABLE items ALTER note TYPE varchar(40) USING 'rewritten'")
+        return self.rewrite("ALTER TABLE items ALTER note TYPE varchar(40) USING 'rewritten'")
 
     def write_in_another_schema(self):
         away = f"away{self.seed}"
