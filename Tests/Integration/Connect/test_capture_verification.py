@@ -1,5 +1,7 @@
 """Tests that a table does not remain verified after it begins to differ from its topic, and that a repair is safe."""
 
+import concurrent.futures
+
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AdminClient
 
@@ -153,6 +155,19 @@ class WithMariaDB(BinlogTestCase):
         self.sql("GRANT SELECT ON hidden.* TO hidden; SET sql_log_bin = 0; DELETE FROM items_b")
         self.assert_repairs(1)
         self.assertEqual(self.replayed(), {1: 0})
+
+    def test_a_table_whose_topic_is_unknown_after_a_failed_query_is_not_compared_with_its_default_topic(self):
+        setup = ITEMS + "CREATE TABLE items_b LIKE items; INSERT INTO items_b VALUES (7, 0);"
+        self.prepare("unrouted", setup, rows=1, verification_mode="off", transforms="route", **ROUTE)
+        self.start_streaming()
+        waiting = "SELECT id FROM information_schema.processlist WHERE state LIKE 'Waiting for table metadata%'"
+        with concurrent.futures.ThreadPoolExecutor(1) as executor, self.session("LOCK TABLES items_b WRITE"):
+            verification = executor.submit(self.verify, "--table", "unrouted.items_b")
+            ((query,),) = self.wait(lambda: self.sql(waiting), "the query for the sample row")
+            self.sql(f"KILL QUERY {query}")
+        (table,) = verification.result()["tables"]
+        self.assertIn("Query execution was interrupted", table["skipCause"])
+        self.assert_findings({})
 
     def test_a_repair_keeps_the_rows_of_a_table_whose_first_row_a_transform_rejects(self):
         setup = """CREATE TABLE items (id int PRIMARY KEY, number text); CREATE TABLE items_b LIKE items;

@@ -22,6 +22,7 @@ import shutil
 import signal
 import subprocess
 import time
+import traceback
 
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AdminClient
@@ -72,7 +73,12 @@ class Histories:
             result = "failed"
             with self.subTest(seeds=f"{seeds[0]}-{seeds[-1]}"):
                 self.addCleanup(self.delete_topics)
-                self.play(batch, seeds)
+                try:
+                    self.play(batch, seeds)
+                except Exception:
+                    # pytest reports the details only after the last batch, which may be an hour later.
+                    print(traceback.format_exc())
+                    raise
                 result = "passed"
             with RESULTS.open("a") as file:
                 file.write("".join(f"{name} {result}\n" for name in names))
@@ -389,6 +395,9 @@ class Histories:
         missed event, and whether DDL has changed the table. Missed events do not count after `clear-warnings`."""
         history, name = self.table_definitions()[table][0], table.split(".")[1]
         has_missed = name in history.missed or table in self.rolled_back_tables
+        if name == "items" and history.versions_in_doubt:
+            rows = (self.pipeline.row(value) for _, value, _ in self.decoded_records(self.topic_of(table)) if value)
+            has_missed |= not history.versions_in_doubt <= {row["version"] for row in rows if row}
         # Lost transactions and a statement that is logged as text can concern any table.
         affects_all = self.has_lost_transactions or any(each.has_logged_statement for each in self.histories)
         may_have_missed = has_missed or affects_all or name in history.unprovable

@@ -157,6 +157,8 @@ final class SourceScan {
         var samples: [Sample] = []
         for table in tables {
             try session.reportProgress("listing the tables")
+            // The table may be readable by now, but a comparison with the wrong topic would give a wrong result.
+            if let failure = table.routingFailure { throw failure }
             // Read the sample event only after the topics' end offsets were recorded, because a repair copies the
             // sample's metadata into its delete events.
             let event = try reader.sampleEvent(of: table.name)

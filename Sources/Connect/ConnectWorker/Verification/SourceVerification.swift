@@ -55,7 +55,7 @@ final class SourceVerification {
         let topics = Set(tables.map(\.topic))
         let states = try session.scanner.topicStates { $0.filter(topics.contains) }
         checks.withState { state in
-            for table in tables {
+            for table in tables where table.routingFailure == nil {
                 state.ledger.recordTopic(table.topic, state: states[table.topic], of: table.name)
             }
         }
@@ -166,7 +166,7 @@ final class SourceVerification {
             // known, and repeat the check with a backoff as after a failure.
             let needsRetry =
                 ticket != .intermediate && result.differingCount > 0
-                && (result.hasUndecidedKeys || isRepairUnfinished)
+                && (result.hasUndecidedKeys || isRepairUnfinished || dependsOnFailedRouting(result))
             checks.withState { state in
                 for table in result.tables {
                     state.ledger.record(
@@ -186,7 +186,16 @@ final class SourceVerification {
         if result.differingCount > 0 {
             return .differs(rows: result.differingCount, repairObstacle: repairObstacle(of: result))
         }
-        if let cause { return result.isAbandoned ? .failed(cause) : .unverifiable(cause) }
+        if let cause {
+            let isFailure = result.isAbandoned || dependsOnFailedRouting(result)
+            return isFailure ? .failed(cause) : .unverifiable(cause)
+        }
         return result.hasFindings ? Self.undecided : .equal
+    }
+
+    /// Returns true if a comparison has not counted some records, because a table with an unknown topic might have
+    /// written these records. Such a check must be repeated, because the failure is often caused by concurrent DDL.
+    private func dependsOnFailedRouting(_ result: TableComparisonResult) -> Bool {
+        router.isProvisional && result.skipCause == InconclusiveCause.foreignRecord.reason
     }
 }

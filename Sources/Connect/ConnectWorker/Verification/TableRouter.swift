@@ -5,6 +5,8 @@ internal import ConnectVerification
 struct RoutedTable {
     let description: CapturedTableDescription
     let topic: String
+    /// The error that has prevented the routing of the table. `topic` is then the table's topic before the transforms.
+    var routingFailure: ConnectError?
 
     var name: String { description.name }
 }
@@ -13,14 +15,19 @@ struct RoutedTable {
 final class TableRouter {
     private let session: VerificationSession
     private let reader: any CapturedTableReader
-    /// True once the connector's transforms have routed a table to a different topic, or if the topic of a table is
-    /// unknown.
+    /// True once the connector's transforms have routed a table to a different topic.
     private var hasReroutedTable = false
+    /// True if a query has failed, so that the topic of a table is unknown.
+    private var hasUnroutedTable = false
     private var routedNames: Set<String> = []
 
     init(_ session: VerificationSession, reader: any CapturedTableReader) {
         (self.session, self.reader) = (session, reader)
     }
+
+    /// True if only a failed query has prevented the proof that no tables share a topic. A later verification may then
+    /// be able to attribute the records that do not name their table.
+    var isProvisional: Bool { hasUnroutedTable && !hasReroutedTable }
 
     /// Returns the selected tables, and all other tables that share a topic with a selected table.
     func selectedTables() throws -> [RoutedTable] {
@@ -48,7 +55,7 @@ final class TableRouter {
         where !hasReroutedTable && !routedNames.contains(table.name) {
             _ = try route(table)
         }
-        return try hasReroutedTable || reader.mayHideTables()
+        return try hasReroutedTable || hasUnroutedTable || reader.mayHideTables()
     }
 
     /// Returns a table with the topic to which the transforms route its events. If the table cannot be read, this
@@ -62,8 +69,8 @@ final class TableRouter {
         let event: ConnectRecord
         do { event = try reader.sampleEvent(of: table.name) } catch {
             try session.services.interruption.check()
-            hasReroutedTable = true
-            return RoutedTable(description: table, topic: table.topic)
+            hasUnroutedTable = true
+            return RoutedTable(description: table, topic: table.topic, routingFailure: error)
         }
         let topic = try topic(of: event)
         if topic != table.topic { hasReroutedTable = true }

@@ -26,6 +26,7 @@ class History:
     The generator records what it has done to each table, so that the oracle knows which warnings are justified:
 
     - `missed` has the tables with an insert, an update or a delete that had no event.
+    - `versions_in_doubt` has the versions of the writes to `items` that the server may or may not stream.
     - `unprovable` has the tables for which the log cannot show that no such change was made, as after a rename.
     - `altered` has the tables that DDL has changed or has created.
     """
@@ -34,7 +35,7 @@ class History:
         self.seed, self.schema, self.random = seed, f"h{seed}", random.Random(seed)
         self.is_harmless = seed % 3 == 0
         self.missed, self.unprovable, self.altered = set(), set(), set()
-        self.has_logged_statement = False
+        self.versions_in_doubt, self.has_logged_statement = set(), False
         self.counter, self.writes_notes = 0, self.random.random() < 0.5
         text_type = self.random.choice(self.TEXT_TYPES)
         self.key_definition, key, self.item_keys = self.random.choice(
@@ -329,7 +330,11 @@ class PostgreSQLHistory(History):
     def write_in_another_schema(self):
         away = f"away{self.seed}"
         self.unprovable |= {*self.columns, "notes"}
-        writes = self.write_to(f"{away}.items")
+        # If PostgreSQL has already described the table on the replication connection, it may keep the old name of the
+        # schema. The first write is an upsert with the next version, so the topic shows whether the writes had events.
+        self.versions_in_doubt.add(self.counter + 1)
+        missed, writes = set(self.missed), self.write_to(f"{away}.items")
+        self.missed = missed
         return [f"ALTER SCHEMA {self.schema} RENAME TO {away}", *writes, f"ALTER SCHEMA {away} RENAME TO {self.schema}"]
 
 
