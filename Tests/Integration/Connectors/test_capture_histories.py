@@ -98,11 +98,11 @@ class Histories:
         self.shard_has_same_prefix = batch % 4 < 2
         self.expired_tables, self.rolled_back_tables, self.outbox_events = set(), set(), 0
         self.decoded = collections.defaultdict(list)
-        repairs_itself = batch % 2 == 1
+        self.repairs_itself = batch % 2 == 1
         self.choose_settings()
         connection = self.prepare(seeds)
         self.create_tables()
-        self.configure_connector(connection, "repair" if repairs_itself else "report")
+        self.configure_connector(connection, "repair" if self.repairs_itself else "report")
         if self.has_shard:
             self.capture_shard()
         log_start = len(self.worker.log())
@@ -123,9 +123,9 @@ class Histories:
             schedule.get(number, self.write)()
         # The status can list this table only after the task has seen the effects of all earlier steps.
         self.sql(self.histories[0].script(self.histories[0].add_empty_table()))
-        differing = self.wait_until_status_is_correct(allows_differences=not repairs_itself)
+        differing = self.wait_until_status_is_correct(allows_differences=not self.repairs_itself)
         states = {"after the history": self.count_states()}
-        if not repairs_itself:
+        if not self.repairs_itself:
             self.random.choice([self.repair_during_writes, self.repair_without_writes])()
             self.wait_until_status_is_correct()
         self.clear_warnings()
@@ -335,7 +335,7 @@ class Histories:
 
     def wait_until_status_is_correct(self, allows_differences=False):
         """Waits until the status agrees with the oracle, and returns the tables that the status shows as different."""
-        mismatches = {}
+        mismatches, checked_again = {}, set()
 
         def compare():
             time.sleep(POLL_SECONDS)
@@ -352,6 +352,12 @@ class Histories:
                 is_correct = self.is_status_correct(table, status, rows, has_warning)
                 if not is_correct or (status["state"] == "DIFFERS" and not allows_differences):
                     mismatches[table] = (status, has_warning, rows)
+                # The count dates from the last check, and later writes may have corrected some rows of the copy.
+                is_outdated = status["state"] == "DIFFERS" and status["differing_rows"] > len(rows)
+                if is_outdated and allows_differences and not self.repairs_itself and table not in checked_again:
+                    checked_again.add(table)
+                    print(f"checking {table} again, because it has fewer differences than at its last check")
+                    self.verify("--table", table)
             # The topic of an outbox is not a copy of its table.
             if self.has_outbox and shown.get(self.outbox, {}).get("state") != "UNVERIFIED":
                 mismatches[self.outbox] = shown.get(self.outbox)
