@@ -543,8 +543,8 @@ class BinlogHistories(Histories):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        # These options save processor time. A killed server cannot tear a page, because the page cache survives.
-        options = ["--innodb-buffer-pool-size=128M", "--innodb-doublewrite=0", "--innodb-sync-spin-loops=0"]
+        # These options save processor time. The doublewrite buffer stays on, because SIGKILL can interrupt a write.
+        options = ["--innodb-buffer-pool-size=128M", "--innodb-sync-spin-loops=0"]
         cls.server = cls.start_database(cls.kind, *options, binlog=True)
         # The user has only the documented privileges, with which a server hides parts of its catalog.
         cls.server.sql("""REVOKE ALL ON *.* FROM martlet;
