@@ -390,9 +390,10 @@ class Certificates(RemedyCase):
 
     @ends("certificate-expiry")
     def test_a_broker_loads_a_renewed_certificate_without_a_restart(self):
-        keystore = self.make_expiring("node-1")
+        self.make_expiring("node-1")
         self.restart(1)
-        found = self.follow("load it without a restart", by=lambda: self.certificates.make("node-1"), KEYSTORE=keystore)
+        found = self.follow("key store of node 1,", by=lambda: self.certificates.make("node-1"))
+        self.assertIsNone(found["certificate-expiry"]["chosen"]["command"])
         self.assertEqual(found["certificate-expiry"]["severity"], "warning")
         self.assertIsNotNone(found["certificate-expiry"]["deadline"])
 
@@ -408,16 +409,14 @@ class Certificates(RemedyCase):
             "listener.name.external.ssl.keystore.location": keystore,
         }
         self.restart(1, **external)
-        found = self.follow(
-            "load it without a restart", by=lambda: self.certificates.make("external"), KEYSTORE=keystore
-        )
+        found = self.follow("key store of node 1,", by=lambda: self.certificates.make("external"))
         self.assertIn("is not valid yet", found["certificate-expiry"]["what"])
 
     def make_expiring(self, name):
-        """Writes a certificate that has one day left of its 30 days, and returns the path of its key store."""
+        """Writes a certificate that has one day left of its 30 days."""
         shifted = preloaded(self.cluster, "shifted_clock", MARTLET_CLOCK_SHIFT=str(-29 * 86400))
         with mock.patch.dict(os.environ, shifted):
-            return self.certificates.make(name)
+            self.certificates.make(name)
 
     def renew_controller(self):
         self.certificates.make("node-11")
@@ -427,7 +426,7 @@ class Certificates(RemedyCase):
     def test_the_expiring_certificate_of_a_dedicated_controller_is_reported_until_it_is_renewed(self):
         self.make_expiring("node-11")
         self.restart(11)
-        found = self.follow("key store of controller 11", by=self.renew_controller)
+        found = self.follow("key store of node 11,", by=lambda: self.certificates.make("node-11"))
         self.assertIsNotNone(found["certificate-expiry"]["deadline"])
 
     @ends("certificate-expiry")

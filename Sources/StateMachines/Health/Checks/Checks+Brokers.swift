@@ -15,7 +15,7 @@ extension ClusterObservations {
                     "The certificate of controller \(id.rawValue) has expired or is not valid yet, so new TLS "
                         + "connections fail.",
                     evidence: reason,
-                    remedies: [.renewCertificate(ofController: id), .restartWithRenewedCertificate]
+                    remedies: [.renewCertificate(ofNode: id), .restartWithRenewedCertificate]
                 ).about(broker: id)
             }
     }
@@ -280,10 +280,6 @@ extension NodeObservations {
         prematureCertificateFindings + expiryFindings
     }
 
-    private func renewal(of listener: String) -> Remedy {
-        isBroker ? .renewCertificate(of: listener, on: id) : .renewCertificate(ofController: id)
-    }
-
     private var prematureCertificateFindings: [HealthFinding] {
         certificates.compactMap { certificate -> HealthFinding? in
             guard let start = certificate.validFrom, start > now else { return nil }
@@ -294,7 +290,7 @@ extension NodeObservations {
                 evidence:
                     "the certificate, or a certificate that has signed it, is valid from \(start.iso8601), and the "
                     + "node's time is \(now.iso8601)",
-                remedies: [.correctClock(of: id), renewal(of: certificate.listener)]
+                remedies: [.correctClock(of: id), .renewCertificate(ofNode: id)]
             ).about(broker: id)
         }
     }
@@ -312,7 +308,7 @@ extension NodeObservations {
                 "The certificate of listener \(listener) on node \(id.rawValue) \(consequence)",
                 evidence:
                     "the certificate, or a certificate that has signed it, is valid until \(expiry.iso8601)",
-                remedies: [renewal(of: listener), .renewCertificateAuthority]
+                remedies: [.renewCertificate(ofNode: id), .renewCertificateAuthority]
                     + (isExpired ? [.restartWithRenewedCertificate] : [])
             ).about(broker: id).due(at: expiry)
         }

@@ -112,25 +112,15 @@ extension Remedy {
         "correct the list of bootstrap servers, or find out which node was formatted with a new cluster ID"
     )
 
-    static func renewCertificate(of listener: String, on id: BrokerID) -> Remedy {
-        let setting = Identifier("listener.name.\(listener.lowercased()).ssl.keystore.location")
-        return .keepingData(
-            "write a renewed certificate to the key store of node \(id.rawValue), and load it without a restart",
-            run: "martlet configs --alter --entity-type brokers --entity-name \(id.rawValue) "
-                + "\(setting.formattedAsShellOption("add-config"))=KEYSTORE")
-    }
-
-    /// Returns the remedy that renews the certificate of a dedicated controller. The remedy has no command, because
-    /// such a controller does not receive the dynamic configs that the tools set through a broker.
-    static func renewCertificate(ofController id: BrokerID) -> Remedy {
+    static func renewCertificate(ofNode id: BrokerID) -> Remedy {
         .keepingData(
-            "write a renewed certificate to the key store of controller \(id.rawValue), which loads it within seconds"
+            "write a renewed certificate to the key store of node \(id.rawValue), which loads it within seconds"
         )
     }
 
     static let renewCertificateAuthority = keepingData(
         "if that date belongs to a CA certificate in the trust store, replace the CA certificate in the trust stores "
-            + "of the nodes and the clients, and restart the nodes one at a time")
+            + "of the nodes and the clients; the nodes load their trust stores within seconds")
 
     static let restartWithRenewedCertificate = keepingData(
         "if the cluster no longer accepts commands, renew the key stores and trust stores of all nodes, and then "
