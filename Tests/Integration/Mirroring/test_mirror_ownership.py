@@ -73,6 +73,23 @@ class Ownership(MirrorTestCase):
         self.until("the former configs", lambda: self.admin(self.source, *describe) == before)
         self.until("the warning", lambda: "Both clusters accept writes" in str(mirror.describe()["warnings"]))
 
+    def test_export_and_apply_leave_the_fence_of_a_switched_source_alone(self):
+        self.source.create_topic("declared", 1, max_message_bytes=400000, segment_ms=3600000)
+        export = "export", "--bootstrap-server", self.source.bootstrap, "--only", "topics"
+        before = self.until("the topic", lambda: "name: declared" in (text := run(*export).stdout) and text)
+        self.mirror("declared").tool("--switch", "--topics", "declared")
+        after = run(*export)
+        (resource,) = (text for text in after.stdout.split("---") if "name: declared" in text)
+        self.assertEqual(resource.split("config:")[1].split(), ["segment.ms:", "3600000"])
+        self.assertIn("omits compression.type and max.message.bytes of topic declared", after.stderr)
+
+        apply = "apply", "--bootstrap-server", self.source.bootstrap, "-f", "-", "--prune", "settings", "--yes"
+        self.assertIn("Nothing to change.", run(*apply, input=after.stdout).stdout)
+        done = run(*apply, input=before)
+        self.assertIn("Nothing to change.", done.stdout)
+        self.assertIn("max.message.bytes of topic declared is not applied", done.stderr)
+        self.assertEqual(write(self.source, "declared", ["a"]).code(), KafkaError.MSG_SIZE_TOO_LARGE)
+
     def test_the_source_reports_its_fence_only_until_the_switch_has_completed(self):
         def is_reported():
             report = run("doctor", "--bootstrap-server", self.source.bootstrap, check=False).stdout

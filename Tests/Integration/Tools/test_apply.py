@@ -36,18 +36,21 @@ class MainPath(declared_resources.AnyBroker, SecureClusterCase):
 
 class OneBroker(SecureClusterCase):
     def test_every_change_that_the_cluster_rejects_is_reported_with_its_line_before_anything_changes(self):
-        self.apply(self.file(topic("existing")))
+        self.apply(self.file(topic("existing"), topic("unchanged")))
         path = self.file(
             topic("valid"),
             topic("wide", replicas=2),
             topic("typo", config={"retention.hours": 1}),
             topic("existing", config={"segment.bytes": "large"}),
             topic("bad name"),
+            topic("unchanged", config={"segment.ms": 123456}),
         )
         output = self.apply(path, code=1)
         for line in 3, 5, 7, 9:
             self.assertIn(f"{path}:{line}: error: The cluster rejects", output)
+        self.assertNotIn(f"{path}:11:", output)
         self.assertNotIn("valid", self.topics())
+        self.assertNotIn("123456", self.tool("export").stdout)
 
     def test_an_invalid_file_in_a_directory_prevents_the_changes_of_the_other_files(self):
         directory = os.path.dirname(self.file(topic("sibling")))
@@ -105,15 +108,17 @@ class OneBroker(SecureClusterCase):
 
 
 class ManyTopics(SecureClusterCase):
-    def test_a_thousand_topics_are_created_with_few_requests(self):
+    def test_a_thousand_topics_are_created_and_changed_with_few_requests(self):
         path = self.file(*(topic(f"t{n}", partitions=1, config={"retention.ms": 3600000}) for n in range(1000)))
         self.assertIn("Applied changes: 1000.", self.apply(path))
         self.assertIn("Nothing to change.", self.apply(path))
+        path = self.file(*(topic(f"t{n}", partitions=1, config={"retention.ms": 7200000}) for n in range(1000)))
+        self.assertIn("Applied changes: 1000.", self.apply(path))
         counters = [
             line
             for line in self.cluster.nodes[1].metrics().splitlines()
             if line.startswith("kafka_network_requestmetrics_requests_total")
-            and ("CreateTopics" in line or "DescribeConfigs" in line)
+            and any(name in line for name in ("CreateTopics", "DescribeConfigs", "IncrementalAlterConfigs"))
         ]
         self.assertIn(sum(float(line.split()[-1]) for line in counters), range(1, 100))
 

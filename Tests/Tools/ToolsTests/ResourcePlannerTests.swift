@@ -61,6 +61,7 @@ struct ResourcePlannerTests {
         ("Topic", "partitions: 0", "f:4: error: spec.partitions must be a whole number"),
         ("Topic", "replicas: 40000", "f:4: error: spec.replicas must be a whole number"),
         ("Topic", "config: {retention.ms: }", "f:4: error: spec.config.retention.ms has no value"),
+        ("Topic", "config: {restore.producer.id: 7}", "f:4: error: spec.config.restore.producer"),
         ("Topics", "", "f:2: error: kind is unknown"),
         ("User", "quotas: {producerByteRate: 1.5}", "f:4: error: spec.quotas.producerByteRate"),
         (
@@ -176,17 +177,34 @@ struct ResourcePlannerTests {
         #expect(!StrimziWriter().lines(for: cluster).joined().contains("restore."))
     }
 
-    @Test mutating func `removing a mirror's fence or a deletion protection needs consent`() throws
+    @Test(arguments: ["78", "79"])
+    mutating func `the fence of a mirror's switch is neither changed, pruned nor exported`(
+        messageBytesMax: String
+    ) throws {
+        addTopic("fenced", ["compression.type": "gzip", "max.message.bytes": messageBytesMax])
+        #expect(!StrimziWriter().lines(for: cluster).joined().contains("config"))
+        let bare = try plan(resource("Topic", "fenced", ""), prune: ["settings"])
+        #expect(bare.steps == [])
+        let configs = "config: {compression.type: lz4, max.message.bytes: 900, segment.ms: 5}"
+        let declared = try plan(resource("Topic", "fenced", configs))
+        #expect(
+            declared.changes.map(\.summary) == ["change topic fenced: segment.ms (not set) -> 5"])
+        #expect(declared.diagnostics.warningLines.count == 2)
+    }
+
+    @Test mutating func `the configs that a fence uses are ordinary configs without a fence`()
+        throws
     {
-        addTopic("fenced", ["compression.type": "gzip", "max.message.bytes": "78"])
-        addTopic("compressed", ["compression.type": "gzip"])
-        addTopic("protected", ["deletion.protection.enable": "true"])
-        let declared = ["fenced", "compressed"].map {
-            resource("Topic", $0, "config: {compression.type: producer}")
-        }
-        #expect(try plan(declared.joined()).steps.map(\.risks.count) == [1, 0])
-        let bare = ["fenced", "protected"].map { resource("Topic", $0, "") }
-        #expect(try plan(bare.joined(), prune: ["settings"]).steps.map(\.risks.count) == [2, 1])
+        addTopic("a", ["compression.type": "gzip", "max.message.bytes": "900"])
+        #expect(StrimziWriter().lines(for: cluster).joined().contains("max.message.bytes: 900"))
+        let changed = try plan(resource("Topic", "a", "config: {compression.type: lz4}"))
+        #expect(changed.changes.map(\.summary) == ["change topic a: compression.type gzip -> lz4"])
+    }
+
+    @Test mutating func `removing a deletion protection needs consent`() throws {
+        addTopic("a", ["deletion.protection.enable": "true"])
+        let pruned = try plan(resource("Topic", "a", ""), prune: ["settings"])
+        #expect(pruned.steps.map(\.risks.count) == [1])
     }
 
     @Test mutating func `the throttle of an interrupted run is removed before its topic is pruned`()

@@ -35,6 +35,12 @@ package enum ExportCommand: Tool {
             host.output.error(
                 "warning: The export omits \(setting), which a KafkaUser cannot declare.")
         }
+        for (name, topic) in observer.cluster.topics.sorted(by: { $0.key < $1.key })
+        where !topic.fenceKeys.isEmpty {
+            host.output.error(
+                "warning: The export omits \(topic.fenceKeys.joined(separator: " and ")) of topic "
+                    + "\(name), with which a mirror's switch has made the topic read-only.")
+        }
         return ExitCode.success
     }
 }

@@ -40,9 +40,7 @@ struct PlanExecutor {
         case .createTopic: try await admin.createTopics(batch.compactMap(\.createdTopic?.newTopic))
         case .removeThrottle: try await reassignment.resume(batch)
         case .changeReplicationFactor: try await reassignment.run(batch)
-        case .alterConfigs(let topic, let edits):
-            try await admin.alterConfigs(
-                of: ConfigResource(.topic, topic.name), edits.map(\.configChange))
+        case .alterConfigs: try await admin.alterTopicConfigs(batch, validateOnly: false)
         case .addPartitions(let topic, _, let count):
             try await admin.createPartitions(of: topic.name, count: Int32(count))
         case .deleteTopic(_, let id): try await admin.deleteTopic(id: id)

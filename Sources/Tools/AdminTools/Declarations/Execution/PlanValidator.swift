@@ -63,10 +63,7 @@ struct PlanValidator {
         case .createTopic:
             try await admin.createTopics(
                 batch.compactMap(\.createdTopic?.newTopic), validateOnly: true)
-        case .alterConfigs(let topic, let edits):
-            try await admin.alterConfigs(
-                of: ConfigResource(.topic, topic.name), edits.map(\.configChange),
-                validateOnly: true)
+        case .alterConfigs: try await admin.alterTopicConfigs(batch, validateOnly: true)
         case .addPartitions(let topic, _, let count):
             var request = CreatePartitionsRequest()
             request.topics = [.init(name: topic.name, count: Int32(count), assignments: nil)]

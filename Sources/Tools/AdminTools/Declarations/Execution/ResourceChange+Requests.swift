@@ -1,5 +1,7 @@
 internal import ClientRuntime
 internal import Model
+internal import Wire
+internal import WireMessages
 
 extension DeclaredTopic {
     var newTopic: NewTopic {
@@ -16,6 +18,36 @@ extension ResourceChange.Edit<String> {
     var configChange: ConfigChange { new.map { .set(key, $0) } ?? .delete(key) }
 }
 
+extension Admin {
+    /// Sends the changes of the kind `alterConfigs` in one request. The change of a topic that the response rejects is
+    /// then sent alone, which retries a retriable error and throws any other error.
+    func alterTopicConfigs(_ changes: [ResourceChange], validateOnly: Bool)
+        async throws(ClientError)
+    {
+        let (set, delete): (Int8, Int8) = (0, 1)
+        var request = IncrementalAlterConfigsRequest()
+        request.validateOnly = validateOnly
+        for case .alterConfigs(let topic, let edits) in changes {
+            let configs = edits.map {
+                IncrementalAlterConfigsRequest.AlterableConfig(
+                    name: $0.key, configOperation: $0.new == nil ? delete : set, value: $0.new)
+            }
+            request.resources.append(
+                .init(
+                    resourceType: ConfigResource.Kind.topic.rawValue, resourceName: topic.name,
+                    configs: configs))
+        }
+        let results = try await send(request, to: .controller).message.responses
+        let accepted = Set(results.filter { $0.errorCode == ErrorCode.none }.map(\.resourceName))
+        for case .alterConfigs(let topic, let edits) in changes where !accepted.contains(topic.name)
+        {
+            try await alterConfigs(
+                of: ConfigResource(.topic, topic.name), edits.map(\.configChange),
+                validateOnly: validateOnly)
+        }
+    }
+}
+
 extension ResourceChange {
     /// The maximum number of metadata records that one admin request may cause. A Kafka controller accepts 10,000.
     private static let batchRecordsMax = 1_000
@@ -29,12 +61,11 @@ extension ResourceChange {
         switch self {
         case .createTopic(let topic):
             1 + (topic.partitions?.value ?? Self.assumedPartitions) + topic.configs.count
+        case .alterConfigs(_, let edits): edits.count
         case .createAcl, .deleteAcl: 1
         // All reassignments go into one batch, because all topics share the brokers' replication throttle.
         case .removeThrottle, .changeReplicationFactor: 0
-        case .alterConfigs, .addPartitions, .deleteTopic, .setPassword, .deleteCredentials,
-            .alterQuotas:
-            nil
+        case .addPartitions, .deleteTopic, .setPassword, .deleteCredentials, .alterQuotas: nil
         }
     }
 

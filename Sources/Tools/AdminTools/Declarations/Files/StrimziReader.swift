@@ -157,6 +157,9 @@ struct StrimziReader {
         topic.partitions = try spec["partitions"].count(atMost: Int(Int32.max))
         topic.replicas = try spec["replicas"].count(atMost: Int(Int16.max))
         for (key, field) in try spec["config"].entries() {
+            guard !ObservedCluster.Topic.restoreKeys.contains(key) else {
+                throw field.error("is state that only martlet restore sets. Remove the config.")
+            }
             let value = try field.configValue()
             guard max(key.utf8.count, value.utf8.count) <= Int16.max else {
                 throw spec["config"].error("has a name or a value of more than \(Int16.max) bytes.")

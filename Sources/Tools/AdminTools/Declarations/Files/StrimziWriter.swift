@@ -62,7 +62,7 @@ struct StrimziWriter {
         if resourceName != name { lines.append("  topicName: \(quote(name))") }
         lines.append("  partitions: \(topic.replicaCounts.count)")
         if let factor = topic.replicationFactor { lines.append("  replicas: \(factor)") }
-        let configs = topic.overrides.filter { !ObservedCluster.Topic.stateKeys.contains($0.key) }
+        let configs = topic.declarableOverrides
         if !configs.isEmpty { lines.append("  config:") }
         for (key, value) in configs.sorted(by: { $0.key < $1.key }) {
             // Some YAML tools round a number of more than 53 bits, so only small numbers have no quotes.

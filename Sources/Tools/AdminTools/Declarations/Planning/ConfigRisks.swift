@@ -1,5 +1,4 @@
 internal import Configuration
-internal import InternalRecords
 
 /// The rules that decide whether a change of a topic's configs can discard records.
 enum ConfigRisks {
@@ -25,12 +24,7 @@ enum ConfigRisks {
         let policyEdit = edits.first { $0.key == "cleanup.policy" }
         let oldPolicy = SettingKind.entries(effective["cleanup.policy"] ?? "")
         let policy = policyEdit.map { SettingKind.entries($0.new ?? "compact,delete") } ?? oldPolicy
-        let isFenced = SwitchFence { effective[$0] } != nil
         return edits.compactMap { edit in
-            if isFenced, SwitchFence.configNames.contains(edit.key), edit.new != edit.old {
-                return "a mirror's switch has made the topic read-only with \(edit.key), and a "
-                    + "failback discards the records that are written here"
-            }
             if edit.key == "cleanup.policy" {
                 if policy.allSatisfy(oldPolicy.contains) { return nil }
                 if edit.new == nil { return "the default cleanup.policy can discard records" }

@@ -1,14 +1,13 @@
 internal import Balancing
 internal import Configuration
+internal import InternalRecords
 internal import Model
 
 /// The current state of a cluster's topics and users, which the planner compares with the resource files.
 struct ObservedCluster: Sendable {
     struct Topic: Sendable {
-        /// The topic configs in which a reassignment or a restore keeps its state. The tools neither export nor delete
-        /// these configs.
-        static let stateKeys =
-            ThrottleMark.listKeys + [RestoreSettings.producerName, RestoreSettings.boundaryName]
+        /// The configs in which a restore keeps its state. A file must not declare them.
+        static let restoreKeys = [RestoreSettings.producerName, RestoreSettings.boundaryName]
 
         let id: TopicID
         /// The number of replicas that each partition will have once the reassignments in progress have completed.
@@ -20,6 +19,18 @@ struct ObservedCluster: Sendable {
 
         /// The replication factor, or nil if the partitions have different numbers of replicas.
         var replicationFactor: Int? { Set(replicaCounts).count == 1 ? replicaCounts.first : nil }
+
+        /// The configs with which a mirror's switch has made the topic read-only. They are never changed.
+        var fenceKeys: [String] {
+            SwitchFence { effectiveConfigs[$0] } == nil ? [] : SwitchFence.configNames
+        }
+
+        /// The overrides without the state of a reassignment, a restore or a switch. Only these overrides are exported
+        /// or pruned.
+        var declarableOverrides: [String: String] {
+            let stateKeys = ThrottleMark.listKeys + Self.restoreKeys + fenceKeys
+            return overrides.filter { !stateKeys.contains($0.key) }
+        }
     }
 
     struct User: Sendable {

@@ -76,16 +76,25 @@ extension ResourcePlanner {
                 .addPartitions(topic, from: count, to: partitions.value),
                 risks: ["more partitions move keys to other partitions"])
         }
+        planConfigs(of: topic, observed: observed)
+    }
+
+    private mutating func planConfigs(of topic: DeclaredTopic, observed: ObservedCluster.Topic) {
         var edits: [ResourceChange.Edit<String>] = []
-        for key in Set(topic.configs.keys).union(observed.overrides.keys).sorted() {
+        for key in Set(topic.configs.keys).union(observed.declarableOverrides.keys).sorted() {
             let new = topic.configs[key].map { Self.canonical($0.value, of: key) }
             guard new != observed.overrides[key].map({ Self.canonical($0, of: key) }) else {
                 continue
             }
+            if let declared = topic.configs[key], observed.fenceKeys.contains(key) {
+                plan.diagnostics.warn(
+                    "The config \(key) of topic \(topic.name) is not applied, because a mirror's "
+                        + "switch has made the topic read-only with that config.",
+                    at: declared.location)
+                continue
+            }
             if new == nil,
-                ObservedCluster.Topic.stateKeys.contains(key)
-                    || !prunesSetting(
-                        "the config \(key) of topic \(topic.name)", at: topic.location)
+                !prunesSetting("the config \(key) of topic \(topic.name)", at: topic.location)
             {
                 continue
             }
