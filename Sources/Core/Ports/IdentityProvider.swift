@@ -66,3 +66,10 @@ public protocol IdentityProvider: AnyObject, Sendable {
     /// Throws unless this process may fetch tokens or signing keys from `url` and has the library to do so.
     func checkAllowed(oauthURL url: String) throws(LoginError)
 }
+
+/// The destination of a process's warnings about credentials that could not be renewed. A client without a logger
+/// reports its rejected key store or trust store to its `IdentityProvider` if the provider adopts this protocol.
+public protocol RenewalFailureReporter: Sendable {
+    /// Logs that a client keeps its previous credentials because their renewal has failed. Thread-safe.
+    func reportRenewalFailure(_ cause: String)
+}

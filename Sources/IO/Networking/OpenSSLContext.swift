@@ -17,7 +17,7 @@ final class OpenSSLContext: TLSContext {
     private let pool = WorkerPool(name: "tls-stores", threadsMax: OpenSSLContext.threadsMax)
 
     init(_ settings: TLSSettings) throws(TLSError) {
-        current = Mutex(try TLSConfigSnapshot(settings))
+        current = Mutex(try TLSStoreWatcher.shared.latestValidSnapshot(of: settings))
     }
 
     var loaded: TLSConfigSnapshot { current.withLock { $0 } }
@@ -75,12 +75,16 @@ final class OpenSSLContext: TLSContext {
     func loadRenewedStores() {
         guard let (settings, report) = watch.withLock({ $0.map { ($0.settings, $0.report) } })
         else { return }
-        let contents = Result { () throws(TLSError) in
-            try KeyStoreSource.hash(
+        let hash: Int?
+        do throws(TLSError) {
+            hash = try KeyStoreSource.hash(
                 of: KeyStoreSource.read(settings.keyStore), KeyStoreSource.read(settings.trustStore)
             )
+        } catch {
+            // If the files stay unreadable, the load reports the error.
+            hash = nil
         }
-        guard watch.withLock({ $0?.filesRead(contents) }) == true else { return }
+        guard watch.withLock({ $0?.renewal.filesRead(contentHash: hash) }) == true else { return }
         // The pool orders this reload with the reloads that change the settings.
         pool.run { [self] in
             let wanted = watch.withLock { $0?.settings } ?? settings

@@ -20,7 +20,7 @@ public struct PEMCredentials: Sendable {
             self.init(trusted: nil, identity: nil)
             return
         }
-        try self.init(TLSConfigSnapshot(settings))
+        try self.init(TLSStoreWatcher.shared.latestValidSnapshot(of: settings))
     }
 
     /// Reads the stores, and calls `renewed` on any thread whenever their files have been replaced. The files are

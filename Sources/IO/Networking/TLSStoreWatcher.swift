@@ -9,7 +9,6 @@ internal import Synchronization
 /// link further up the path. The thread ends when no watched context is left.
 final class TLSStoreWatcher: Sendable {
     static let shared = TLSStoreWatcher()
-    private static let interval = Duration.seconds(2)
 
     private struct Entry: Sendable {
         weak var context: OpenSSLContext?
@@ -25,9 +24,21 @@ final class TLSStoreWatcher: Sendable {
         }
     }
 
+    /// Reads the files of `settings`. If the files are invalid, returns the stores that a watched client or HTTP server
+    /// with the same settings still uses. That context reports the invalid files. A running process can therefore
+    /// create further clients, for example for a Connect task, until the files are corrected.
+    func latestValidSnapshot(of settings: TLSSettings) throws(TLSError) -> TLSConfigSnapshot {
+        do { return try TLSConfigSnapshot(settings) } catch {
+            let inUse = entries.withLock { $0 }.compactMap { $0.context?.loaded }
+            guard let snapshot = inUse.first(where: { $0.settings == settings.allowingNameChanges })
+            else { throw error }
+            return snapshot
+        }
+    }
+
     private func run() {
         while true {
-            SystemThread.sleep(for: Self.interval)
+            SystemThread.sleep(for: RenewalWatch.checkInterval)
             let watched = entries.withLock { entries in
                 entries.removeAll { $0.context == nil }
                 return entries

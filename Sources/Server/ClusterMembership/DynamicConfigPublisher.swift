@@ -15,7 +15,6 @@ internal import Telemetry
 package final class DynamicConfigPublisher {
     /// The longest time for which a change holds back metadata, for example while a name server does not respond.
     static let holdMax = Duration.seconds(5)
-    private static let secretFileCheckInterval = Duration.seconds(2)
 
     private enum State {
         case idle
@@ -54,32 +53,34 @@ package final class DynamicConfigPublisher {
         hasChanges = false
         node.health.withSustainedFailures { $0.configsChanged() }
         let configs = DynamicConfigs(of: node.configuration.nodeID, in: image)
-        if self.configs == nil, node.world.resolveSecretFiles != nil { scheduleSecretFileCheck() }
+        if self.configs == nil, node.world.resolveSecretFiles != nil {
+            scheduleSecretFileCheck(with: node.dynamicConfig.makeSecretFileWatch())
+        }
         self.configs = configs
         if !node.dynamicConfig.applyWithoutBlocking(configs) { apply(configs) }
     }
 
-    private func scheduleSecretFileCheck() {
+    private func scheduleSecretFileCheck(with watch: RenewalWatch) {
         let me = LoopBound(self, on: loop)
-        loop.scheduleTimer(at: loop.now + Self.secretFileCheckInterval) { [node] in
-            node.dynamicConfig.checkSecretFiles { areRenewed in
-                me.post { $0.secretFilesChecked(mustApply: areRenewed) }
+        loop.scheduleTimer(at: loop.now + RenewalWatch.checkInterval) { [node] in
+            node.dynamicConfig.checkSecretFiles(with: watch) { watch, areRenewed in
+                me.post { $0.secretFilesChecked(with: watch, mustApply: areRenewed) }
             }
         }
     }
 
-    private func secretFilesChecked(mustApply: Bool) {
-        guard mustApply, let configs else { return scheduleSecretFileCheck() }
+    private func secretFilesChecked(with watch: RenewalWatch, mustApply: Bool) {
+        guard mustApply, let configs else { return scheduleSecretFileCheck(with: watch) }
         guard case .idle = state else {
             // Retry later, because the reconfiguration that is in progress may have read the old secrets.
-            loop.scheduleTimer(at: loop.now + Self.secretFileCheckInterval) { [weak self] in
-                self?.secretFilesChecked(mustApply: true)
+            loop.scheduleTimer(at: loop.now + RenewalWatch.checkInterval) { [weak self] in
+                self?.secretFilesChecked(with: watch, mustApply: true)
             }
             return
         }
         node.health.withSustainedFailures { $0.configsChanged() }
         apply(configs)
-        scheduleSecretFileCheck()
+        scheduleSecretFileCheck(with: watch)
     }
 
     private func apply(_ configs: DynamicConfigs) {

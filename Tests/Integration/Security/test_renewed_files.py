@@ -5,6 +5,7 @@ import pathlib
 import shutil
 import socket
 import ssl
+import time
 import unittest
 from unittest import mock
 
@@ -81,7 +82,8 @@ class RenewedFiles(unittest.TestCase):
         arguments = "--bootstrap-server", self.cluster.bootstrap, "--command-config", str(client), "--list"
         return run("topics", *arguments, check=False, timeout=LIMIT).returncode == 0
 
-    def test_a_password_from_a_config_provider_follows_its_file_unless_the_file_is_invalid(self):
+    def start_with_password_file(self):
+        """Starts the node with the password `first` for Ann, and returns the path of the file with that password."""
         password = self.directory / "ann"
         password.write_text("first")
         # A value that is empty from the start must not prevent the renewal of other values.
@@ -100,7 +102,22 @@ class RenewedFiles(unittest.TestCase):
         )
         self.cluster.start(LIMIT)
         self.assertTrue(self.logs_in("first"))
+        return password
 
+    def test_a_password_file_is_not_loaded_while_it_is_being_written(self):
+        password = self.start_with_password_file()
+        # The writing lasts for three checks, each of which finds a valid part of the password.
+        whole = "x" * 60
+        with open(password, "w") as file:
+            for character in whole:
+                file.write(character)
+                file.flush()
+                time.sleep(0.1)
+        eventually(lambda: self.logs_in(whole), "a login with the new password")
+        self.assertEqual(pathlib.Path(self.node.log).read_text().count("secretFilesReloaded"), 1)
+
+    def test_a_password_from_a_config_provider_follows_its_file_unless_the_file_is_invalid(self):
+        password = self.start_with_password_file()
         password.write_text("second")
         eventually(lambda: self.logs_in("second"), "a login with the new password")
         self.assertFalse(self.logs_in("first"))
@@ -128,3 +145,4 @@ class RenewedFiles(unittest.TestCase):
         jaas.write_text("")
         self.wait_for_event("a login module in the JAAS file")
         self.assertEqual((self.logs_in("first"), self.logs_in("second")), (False, True))
+        self.assertRegex(self.node.metrics(), r'martlet_health_check\{check="task-failing"\} [23]')

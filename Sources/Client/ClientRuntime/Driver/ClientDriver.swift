@@ -59,10 +59,7 @@ final class ClientDriver {
         if let settings = configuration.tls {
             do throws(TLSError) {
                 options.tls = try runtime.transport.makeTLSContext(settings.allowingNameChanges)
-                options.tls?.watchStores { [logger = runtime.instrumentation.logger] result in
-                    guard case .rejected(let error) = result else { return }
-                    logger?.log(KafkaLogEvent(.warning, "certificateReloadFailed", "\(error)"))
-                }
+                options.tls?.watchStores { Self.report($0, to: runtime) }
             } catch {
                 fault = error
             }
@@ -79,6 +76,17 @@ final class ClientDriver {
     }
 
     var now: Instant { runtime.loop.now }
+
+    /// Reports a rejected key store or trust store. The clients of tools and services have no logger, so they use the
+    /// log of their process, which the identity provider has.
+    private static func report(_ result: TLSReloadResult, to runtime: ClientRuntime) {
+        guard case .rejected(let error) = result else { return }
+        if let logger = runtime.instrumentation.logger {
+            return logger.log(KafkaLogEvent(.warning, "certificateReloadFailed", "\(error)"))
+        }
+        (runtime.identityProvider as? any RenewalFailureReporter)?.reportRenewalFailure(
+            "The client keeps its previous key store and trust store. \(error)")
+    }
 }
 
 // MARK: - Client operations

@@ -2,7 +2,7 @@ public import Configuration
 internal import Health
 public import Metadata
 public import Model
-internal import Ports
+public import Ports
 internal import Synchronization
 internal import Telemetry
 
@@ -160,34 +160,51 @@ public final class DynamicBrokerConfig: Sendable {
 
     // MARK: Secret files
 
-    /// Reads the secret files of `server.properties` on a background thread. `done` receives true, on any thread, if
-    /// the files have new and valid contents, which take effect with the next call of `apply`.
-    public func checkSecretFiles(done: @escaping @Sendable (_ areRenewed: Bool) -> Void) {
+    /// Returns the watch for the first call of `checkSecretFiles`.
+    public func makeSecretFileWatch() -> RenewalWatch {
+        RenewalWatch(contentHash: state.withLock { $0.renewedSecrets.hashValue })
+    }
+
+    /// Reads the secret files of `server.properties` on a background thread, and calls `done` on any thread.
+    ///
+    /// - Parameter done: Receives the watch for the next check, and true if the files have new, stable and valid
+    ///   contents, which take effect with the next call of `apply`.
+    public func checkSecretFiles(
+        with watch: RenewalWatch,
+        done: @escaping @Sendable (_ watch: RenewalWatch, _ areRenewed: Bool) -> Void
+    ) {
         applier.perform { [self] in
-            let before = state.withLock { $0.renewedSecrets }
-            do throws(StartError) {
-                let renewed = try readRenewedSecrets(replacing: before)
-                state.withLock { $0.renewedSecrets = renewed }
-                if renewed != before { log.info("secretFilesReloaded", [:]) }
-                done(renewed != before)
-            } catch {
-                log.write(
-                    .error, "secretFileReloadFailed", peer: error.description,
-                    ["cause": error.description, "effect": "The node keeps its previous secrets."])
-                done(false)
-            }
+            var watch = watch
+            let areRenewed = loadSecretFiles(with: &watch)
+            done(watch, areRenewed)
         }
     }
 
-    private func readRenewedSecrets(
-        replacing current: [String: String]
-    ) throws(StartError) -> [String: String] {
-        guard let resolve = world.resolveSecretFiles else { return current }
-        let renewed: [String: String]
-        do { renewed = base.renewedSecrets(in: try resolve()) } catch {
-            throw StartError("\(error)")
+    private func loadSecretFiles(with watch: inout RenewalWatch) -> Bool {
+        guard let resolve = world.resolveSecretFiles else { return false }
+        let contents = Result { base.renewedSecrets(in: try resolve()) }
+        let hash: Int? = if case .success(let secrets) = contents { secrets.hashValue } else { nil }
+        guard watch.filesRead(contentHash: hash) else { return false }
+        do {
+            let renewed = try contents.get()
+            try validate(renewedSecrets: renewed)
+            let previous = state.withLock { state in
+                defer { state.renewedSecrets = renewed }
+                return state.renewedSecrets
+            }
+            watch.loadAttempted(isRejected: false)
+            if renewed != previous { log.info("secretFilesReloaded", [:]) }
+            return renewed != previous
+        } catch {
+            watch.loadAttempted(isRejected: true)
+            log.error(
+                "secretFileReloadFailed",
+                ["cause": "\(error)", "effect": "The node keeps its previous secrets."])
+            return false
         }
-        guard renewed != current else { return current }
+    }
+
+    private func validate(renewedSecrets renewed: [String: String]) throws(StartError) {
         do {
             _ = try base.applyingListenerConfigs(of: base.settings, renewedSecrets: renewed)
         } catch {
@@ -195,7 +212,6 @@ public final class DynamicBrokerConfig: Sendable {
             let names = error.problems.map(\.name).joined(separator: ", ")
             throw StartError("The new contents of a secret file are invalid for \(names).")
         }
-        return renewed
     }
 }
 
