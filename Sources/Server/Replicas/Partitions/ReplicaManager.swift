@@ -193,10 +193,11 @@ package final class ReplicaManager {
     /// Reloads a topic's settings and passes them to its partitions.
     package func topicSettingsChanged(_ topic: Identifier) {
         topicSettings.invalidate(topic)
-        guard let id = context.image.topicID(named: topic) else { return }
+        guard let image = context.image.topic(named: topic) else { return }
         let settings = topicSettings.settings(of: topic)
-        for partition in partitionsInOrder where partition.key.topicID == id {
-            partition.apply(settings)
+        // One metadata update can change thousands of topics, so this method must not visit all partitions.
+        for index in 0..<image.partitionCount {
+            partitions[PartitionKey(image.id, Int32(index))]?.apply(settings)
         }
     }
 
