@@ -3,6 +3,7 @@ internal import Bytes
 package import ClientRuntime
 package import InternalRecords
 internal import Model
+internal import Ports
 package import Wire
 package import WireMessages
 
@@ -12,6 +13,9 @@ extension SourceCluster {
     /// A topic name that no ACL is expected to mention. A request for this topic shows whether the backup may describe
     /// the topics that only a wildcard ACL matches.
     private static let unmentionedTopic: Identifier = "0-martlet-backup-permission-check"
+    /// The interval of the search for hidden topics. The request of that search is expected to fail, and a broker warns
+    /// about a client that repeats a failing request within 40 s.
+    private static let hiddenTopicsInterval = Duration.seconds(120)
     /// The maximum number of groups whose offsets are fetched concurrently.
     private static let concurrentGroupsMax = 32
     /// The prefixes of the cluster-wide configs that are defaults for topic configs.
@@ -283,6 +287,18 @@ extension SourceCluster {
     /// A Metadata request that names such a topic fails with an authorization error. This method requests the names in
     /// the ACLs, and also `unmentionedTopic`, which represents the topics that no ACL mentions.
     private func findHiddenTopics(into reading: Reading, then: @escaping () -> Void) {
+        func finish(_ hidden: [String]) {
+            if !hidden.isEmpty {
+                reading.settings.omissions.append(
+                    "The backup is not allowed to describe \(hidden.joined(separator: ", ")). If such topics "
+                        + "exist, they are not in the backup. Grant the Describe and Read permissions."
+                )
+            }
+            then()
+        }
+        if let known = hiddenTopics, loop.now - known.checkedAt < Self.hiddenTopicsInterval {
+            return finish(known.descriptions)
+        }
         var patterns: [Identifier: String] = [
             Self.unmentionedTopic: "the topics that no ACL allows"
         ]
@@ -296,22 +312,17 @@ extension SourceCluster {
             }
         }
         let names = patterns.keys.sorted()
-        admin.metadata(of: names, within: requestTimeout) { result in
+        admin.metadata(of: names, within: requestTimeout) { [self] result in
             let metadata = reading.accept(result, "Hidden topics", errorCode: { _ in .none })
             let hidden = names.filter {
                 if case .rejected(.topicAuthorizationFailed, _)? = metadata?.topic($0).error {
                     return true
                 }
                 return false
-            }
-            if !hidden.isEmpty {
-                let list = hidden.compactMap { patterns[$0] }.joined(separator: ", ")
-                reading.settings.omissions.append(
-                    "The backup is not allowed to describe \(list). If such topics exist, they are "
-                        + "not in the backup. Grant the Describe and Read permissions."
-                )
-            }
-            then()
+            }.compactMap { patterns[$0] }
+            // After a failed request, this reading may lack the ACLs, so the next reading must search again.
+            if metadata != nil, reading.failure == nil { hiddenTopics = (loop.now, hidden) }
+            finish(hidden)
         }
     }
 

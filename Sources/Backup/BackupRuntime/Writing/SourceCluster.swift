@@ -38,6 +38,8 @@ package final class SourceCluster {
     let loop: any EventLoop
     /// The groups whose offsets the last call of `groupOffsets(in:then:)` was not allowed to read.
     package internal(set) var deniedGroups: Set<Identifier> = []
+    /// The time of the last search for topics that the backup may not describe, and the descriptions of these topics.
+    var hiddenTopics: (checkedAt: Instant, descriptions: [String])?
     /// The number of partitions in the last metadata, including the partitions of topics that the topic filter
     /// excludes.
     package private(set) var listedPartitionCount = 0
