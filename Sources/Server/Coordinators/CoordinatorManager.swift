@@ -94,6 +94,11 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
         shareState.updateGauges()
     }
 
+    /// Logs the groups that have waited too long for their coordinators.
+    package func checkWaitingGroups() {
+        for coordinator in coordinatorsInOrder { coordinator.checkWaitingGroups() }
+    }
+
     // MARK: Transaction verification
 
     package func addOrVerifyPartition(

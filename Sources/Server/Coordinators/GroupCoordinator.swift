@@ -21,6 +21,8 @@ package final class GroupCoordinator: Coordinator {
     package private(set) var stateMachine: GroupCoordinatorShard
     let streamsTopics: StreamsTopicCreator
     var subscribers = RegexSubscriberPrincipals()
+    /// The time at which `checkWaitingGroups` has first observed each wait that is still in progress.
+    var waitStarts: [CoordinatorWait: Instant] = [:]
 
     init(_ partition: Partition, epoch: LeaderEpoch, coordinatorManager: CoordinatorManager) {
         self.coordinatorManager = coordinatorManager

@@ -95,6 +95,8 @@ package final class Shard {
             fetchSessions.evictUnusedSessions()
             replicaManager.checkSlowReplicas()
             coordinatorManager.updateGauges()
+            coordinatorManager.checkWaitingGroups()
+            connectionManager.checkStalledRequests()
             shares.updateGauges()
             start()
         }

@@ -21,6 +21,8 @@ package struct ClientIdentity {
     var countsTowardsLimit = true
     /// The connection's place in the node's connection count or in a `PeerReserve`.
     var slot: ConnectionCounter.Slot?
+    /// The `TLSAcceptance.generation` with which the listener has accepted the connection. Nil without TLS.
+    var tlsGeneration: Int?
     /// True if the peer has sent a Fetch request with the current epoch of a registered broker.
     package var isVerifiedFollower = false
 }

@@ -1,4 +1,5 @@
 package import Bytes
+internal import Health
 package import Model
 package import Ports
 package import ServerCore
@@ -115,6 +116,7 @@ package final class ClientConnection: ConnectionHandler {
         self.identity =
             identity
             ?? ClientIdentity(login: authConfig.map { SASLServerAuthenticator($0.saslSettings) })
+        if identity == nil { self.identity.tlsGeneration = server.tlsAcceptance?.generation }
         server.listenerMetrics.connectionOpened()
         if identity == nil, authConfig != nil { awaitAuthentication() }
     }
@@ -280,6 +282,15 @@ package final class ClientConnection: ConnectionHandler {
         isRecordedAsClient = true
         guard !isFromFollower, server.listener.kind == .broker else { return }
         server.context.node.health.recordClient(header.clientID)
+        guard let generation = identity.tlsGeneration,
+            header.clientID != NodeObservations.localConsoleClientID
+        else { return }
+        server.tlsAcceptance?.recordClient(of: generation)
+    }
+
+    /// Returns true if the connection is open and the request in `slot` has not completed.
+    func isInFlight(_ slot: UInt64) -> Bool {
+        !isClosed && slot >= firstSlot && slots[Int(slot - firstSlot)] == nil
     }
 
     /// Stores the response to the request in `slot` and sends all responses that are ready.

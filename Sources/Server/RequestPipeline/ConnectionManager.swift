@@ -10,6 +10,7 @@ internal import Telemetry
 package final class ConnectionManager {
     let context: ShardContext
     let monitor: RequestMonitor
+    var stalledRequests = StalledRequestDetector()
     /// The credentials for SCRAM authentication.
     package var credentials = ScramCredentials()
     package private(set) lazy var clientRefresher = ClientMetadataRefresher(context)
@@ -67,6 +68,11 @@ package final class ConnectionManager {
         where names.contains(connection.server.listener.name) {
             connection.close()
         }
+    }
+
+    /// Logs a request that has waited too long for its response. The shard calls this method once a second.
+    package func checkStalledRequests() {
+        stalledRequests.check(at: context.loop.now, log: context.node.log)
     }
 
     /// Drops all connections when a simulated process ends.

@@ -87,6 +87,11 @@ package final class RequestDispatcher {
             responseBudget: responseBudget,
             reservation: reservation, quota: quota, monitor: connectionManager.monitor,
             isFromNode: connection.isFromNode == true)
+        defer {
+            if case .connection(_, let slot) = origin {
+                connectionManager.stalledRequests.watch(request, in: slot, of: connection)
+            }
+        }
         guard let quota else { return try dispatcher.dispatch(request, connection: connection) }
         try quota.measureDispatch { () throws(RequestError) in
             try dispatcher.dispatch(request, connection: connection)
@@ -133,6 +138,9 @@ package final class RequestDispatcher {
             + "Send smaller requests, or raise the memory limit."
     }
 
+    /// The record of the clients that have accepted the listener's TLS settings, or nil for a plaintext listener.
+    var tlsAcceptance: TLSAcceptance? { context.node.security.tlsAcceptance(of: listener.name) }
+
     func connectionClosed(_ connection: ClientConnection, _ reason: CloseReason) {
         connectionManager.connectionClosed(connection)
         connectionManager.clientRefresher.unregister(connection)
@@ -160,9 +168,12 @@ package final class RequestDispatcher {
                 .warn, "invalidFrame", peer: PeerAddress.host(of: connection.peer), fields)
         case .failed(let error) where error.kind == .insecure:
             listenerMetrics.connectionRejected(.tlsHandshake)
+            var fields: LogFields = [
+                "peer": connection.peer, "listener": listener.name, "cause": error.reason,
+            ]
+            if tlsAcceptance?.isAccepted == true { fields.append("otherClients", "succeeded") }
             context.node.log.write(
-                .warn, "tlsHandshakeFailed", peer: PeerAddress.host(of: connection.peer),
-                ["peer": connection.peer, "listener": listener.name, "cause": error.reason])
+                .warn, "tlsHandshakeFailed", peer: PeerAddress.host(of: connection.peer), fields)
         case .closedByPeer, .failed, .closedLocally, .idle:
             break
         }

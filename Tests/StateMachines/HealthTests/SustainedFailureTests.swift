@@ -71,6 +71,37 @@ struct SustainedFailureTests {
         #expect(try severity("The connection exceeds max.connections.per.ip.") == "warning")
     }
 
+    @Test
+    func
+        `a failed handshake is the client's mistake if others have succeeded, unless a date explains it`()
+    {
+        func origin(_ cause: String, haveOthersSucceeded: Bool) -> Failure.Origin? {
+            var fields = ["listener": "L", "cause": cause]
+            if haveOthersSucceeded { fields["otherClients"] = "succeeded" }
+            return FailureEvents.failure(of: "tlsHandshakeFailed", isError: false) { fields }?
+                .origin
+        }
+        #expect(origin("tlsv1 alert unknown ca", haveOthersSucceeded: true) == .client)
+        #expect(origin("tlsv1 alert unknown ca", haveOthersSucceeded: false) == .unknown)
+        #expect(origin("certificate has expired", haveOthersSucceeded: true) == .unknown)
+        #expect(origin("unexpected eof", haveOthersSucceeded: true) == nil)
+    }
+
+    @Test
+    func `a stalled request is a warning at once, although other requests of its API succeed`()
+        throws
+    {
+        var tracker = SustainedFailureTracker()
+        let failure = FailureEvents.failure(of: "requestStalled", isError: false) {
+            ["request": "JoinGroup", "cause": "a wait"]
+        }
+        tracker.record(try #require(failure), at: time(0))
+        #expect(tracker.sustainedFailures(at: time(0)).map(\.isOutage) == [false])
+        tracker.recordRequests(1_000, of: "JoinGroup", at: time(1))
+        #expect(tracker.sustainedFailures(at: time(1)).map(\.name) == ["JoinGroup"])
+        #expect(tracker.sustainedFailures(at: time(16)).isEmpty)
+    }
+
     @Test func `a peer that is not a Kafka client causes no failure`() {
         let tooLarge = "The request is larger than socket.request.max.bytes."
         #expect(connectionFailure("invalidFrame", "The client sent an HTTP request.") == nil)

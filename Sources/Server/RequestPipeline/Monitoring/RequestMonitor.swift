@@ -50,6 +50,14 @@ package final class RequestMonitor: Sendable {
             || error == .unknownServerError && coordinatorAPIs.contains(api)
     }
 
+    /// Returns true for a step of a protocol, and for the error with which a query reports that a feature is disabled.
+    /// A tool has no other way to find out whether a cluster has ACLs or delegation tokens.
+    private static func isExpected(_ error: ErrorCode, of api: ApiKey) -> Bool {
+        ErrorCode.protocolSteps.contains(error)
+            || api == .describeAcls && error == .securityDisabled
+            || api == .describeDelegationToken && error == .delegationTokenAuthDisabled
+    }
+
     private let log: Log
     private let health: NodeHealth
     private let isAuditEnabled: Bool
@@ -88,7 +96,7 @@ package final class RequestMonitor: Sendable {
         } else if let failure = Self.failure(of: request, errors) {
             health.withSustainedFailures { $0.record(failure, at: loop.clock) }
         }
-        for entry in errors.entries where !ErrorCode.protocolSteps.contains(entry.code) {
+        for entry in errors.entries where !Self.isExpected(entry.code, of: api) {
             let key = RepeatedFailureDetector.Key(
                 api: api, error: entry.code, resource: entry.resource)
             record(

@@ -10,6 +10,7 @@ internal import WireMessages
 public final class NodeSecurity: Sendable {
     private let configuration: NodeConfiguration
     private let contexts: [String: any TLSContext]
+    private let acceptances: [String: TLSAcceptance]
     private let mappings: [String: SSLPrincipalMapper]
     private let log: Log
 
@@ -22,6 +23,7 @@ public final class NodeSecurity: Sendable {
         reusing previous: NodeSecurity? = nil
     ) throws(StartError) {
         var contexts: [String: any TLSContext] = [:]
+        var acceptances: [String: TLSAcceptance] = [:]
         var mappings: [String: SSLPrincipalMapper] = [:]
         for (listener, security) in configuration.securityProtocols.sorted(by: { $0.key < $1.key })
         where security.isEncrypted {
@@ -29,10 +31,11 @@ public final class NodeSecurity: Sendable {
                 let settings = try configuration.tlsSettings(of: listener)
                 let existing = previous?.contexts[listener]
                 let context = try existing ?? transport.makeTLSContext(settings)
-                contexts[listener] = context
+                let acceptance = previous?.acceptances[listener] ?? TLSAcceptance()
+                (contexts[listener], acceptances[listener]) = (context, acceptance)
                 if existing == nil {
                     Self.logIgnored(configuration.settings, context, listener, log)
-                    context.watchStores { Self.logReload($0, listener, log) }
+                    context.watchStores { Self.recordReload($0, listener, acceptance, log) }
                 }
                 if configuration.ignoresClientAuth(on: listener, configuration.settings) {
                     let warning: String =
@@ -49,6 +52,7 @@ public final class NodeSecurity: Sendable {
         }
         self.configuration = configuration
         self.contexts = contexts
+        self.acceptances = acceptances
         self.mappings = mappings
         self.log = log
         try checkNodeIsSuperUser()
@@ -65,6 +69,10 @@ public final class NodeSecurity: Sendable {
 
     /// Returns the listener's TLS context, or nil for a plaintext listener.
     public func tls(of listener: String) -> (any TLSContext)? { contexts[listener] }
+
+    /// Returns the record of the clients that have accepted the listener's TLS settings, or nil for a plaintext
+    /// listener.
+    package func tlsAcceptance(of listener: String) -> TLSAcceptance? { acceptances[listener] }
 
     // MARK: Principals
 
@@ -104,8 +112,9 @@ public final class NodeSecurity: Sendable {
         for (listener, context) in contexts.sorted(by: { $0.key < $1.key }) {
             do throws(ConfigError) {
                 let wanted = try configuration.tlsSettings(of: listener, settings)
+                let acceptance = acceptances[listener]
                 context.reload(wanted, validateOnly: false) { outcome in
-                    Self.logReload(outcome, listener, log)
+                    Self.recordReload(outcome, listener, acceptance, log)
                     if outcome == .reloaded { Self.logIgnored(settings, context, listener, log) }
                 }
             } catch {
@@ -114,10 +123,14 @@ public final class NodeSecurity: Sendable {
         }
     }
 
-    private static func logReload(_ result: TLSReloadResult, _ listener: String, _ log: Log) {
+    private static func recordReload(
+        _ result: TLSReloadResult, _ listener: String, _ acceptance: TLSAcceptance?, _ log: Log
+    ) {
         switch result {
         case .unchanged: break
-        case .reloaded: log.info("certificatesReloaded", ["listener": listener])
+        case .reloaded:
+            acceptance?.settingsReloaded()
+            log.info("certificatesReloaded", ["listener": listener])
         case .rejected(let error): logReloadFailure(error, listener, log)
         }
     }

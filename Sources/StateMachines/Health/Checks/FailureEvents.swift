@@ -8,6 +8,8 @@ package enum FailureEvents {
     package enum Place: Hashable, Sendable {
         /// The event reports a failed connection. The event's field `listener` names the listener.
         case listener
+        /// The event reports a request that has waited for `stallTime`. The field `request` names the API.
+        case request
         case task
         case configuration
         /// The event needs no counting, because the given health check already reports the underlying condition for as
@@ -17,11 +19,16 @@ package enum FailureEvents {
         case exit
     }
 
+    /// The time after which a client's wait for the node counts as a failure. The time is shorter than the default
+    /// request timeout of clients, and longer than a failover and than the longest default assignment interval.
+    package static let stallTime = Duration.seconds(20)
+
     private static let table: KeyValuePairs<Place, String> = [
         .listener: """
         authenticationFailed connectionClosedByLimit connectionRejected invalidFrame partialRequestTimedOut \
         requestRejected tlsHandshakeFailed
         """,
+        .request: "requestStalled",
         .task: """
         certificateReloadFailed metadataLoopHung removalRefused secretFileReloadFailed \
         childProcessFailed conflictingLeaders deadLettersDropped duplicateControllerID foreignRemoteSegment \
@@ -86,6 +93,7 @@ package enum FailureEvents {
         let scope: Failure.Scope
         switch places[event] ?? (isError || event.hasSuffix("Failed") ? .task : nil) {
         case .listener: return connectionFailure(of: event, readFields())
+        case .request: return stalledRequest(readFields())
         case .task: scope = .task
         case .configuration: scope = .configuration
         case .check, .exit, nil: return nil
@@ -101,6 +109,14 @@ package enum FailureEvents {
         return failure
     }
 
+    private static func stalledRequest(_ fields: [String: String]) -> Failure? {
+        guard let api = fields["request"], let cause = fields["cause"] else { return nil }
+        var failure = Failure(.api, api, origin: .node, cause: "requestStalled: \(cause)")
+        // One stalled request does not show that all applications have stopped, so the finding is a warning.
+        failure.affectsApplications = false
+        return failure
+    }
+
     private static func connectionFailure(of event: String, _ fields: [String: String]) -> Failure?
     {
         guard let listener = fields["listener"], let cause = fields["cause"] else { return nil }
@@ -108,7 +124,13 @@ package enum FailureEvents {
         // Ignore an invalid frame from a peer that has not sent its client software name in ApiVersions. Such a peer is
         // probably not a Kafka client, and its arbitrary bytes only look like the length of an oversized request.
         let isForeign = event == "invalidFrame" && listed == nil && fields["software"] == nil
-        guard !isForeign, let origin = listed == nil ? .unknown : listed?.value else { return nil }
+        // The result of a TLS handshake depends only on the settings of both parties and on the time. If other clients
+        // have succeeded with the node's current settings, the settings of the failing client are wrong.
+        let isClientsMistake =
+            fields["otherClients"] != nil
+            && !["expired", "not yet valid"].contains { cause.contains($0) }
+        let unlisted: Failure.Origin = isClientsMistake ? .client : .unknown
+        guard !isForeign, let origin = listed == nil ? unlisted : listed?.value else { return nil }
         var failure = Failure(.listener, listener, origin: origin, cause: "\(event): \(cause)")
         (failure.listener, failure.remedy) = (listener, fields["remedy"])
         failure.host = fields["peer"].map { peer in

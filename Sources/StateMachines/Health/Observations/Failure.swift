@@ -40,7 +40,8 @@ package struct Failure: Hashable, Sendable {
     /// For a failed write, the log end offset of the partition. If this offset changes between two failures, other
     /// writes have succeeded.
     package var logEnd: Offset?
-    /// True if the failure can stop producers or consumers. The value is false for an administrative request.
+    /// True if the failure can stop all producers or consumers. The value is false for an administrative request, and
+    /// for a single stalled request.
     package var affectsApplications = true
 
     package init(_ scope: Scope, _ name: String, origin: Origin, cause: String) {

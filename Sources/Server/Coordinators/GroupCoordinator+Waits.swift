@@ -1,0 +1,38 @@
+internal import Groups
+internal import Health
+internal import Model
+internal import Ports
+internal import ServerCore
+internal import Telemetry
+internal import Wire
+
+extension GroupCoordinator {
+    /// Logs the group that has waited longest for this coordinator, if the wait counts as a failure (decision 0518).
+    /// The manager calls this method once a second.
+    func checkWaitingGroups() {
+        let now = context.loop.now
+        let waits = stateMachine.coordinatorWaits(now: now, time: context.loop.wallTime)
+        waitStarts = Dictionary(waits.map { ($0, waitStarts[$0] ?? now) }) { first, _ in first }
+        guard
+            let (wait, start) = waitStarts.min(by: {
+                ($0.value, $0.key.group) < ($1.value, $1.key.group)
+            }), now - start >= FailureEvents.stallTime
+        else { return }
+        let api: ApiKey =
+            switch wait.kind {
+            case .classic: .joinGroup
+            case .consumer: .consumerGroupHeartbeat
+            case .share: .shareGroupHeartbeat
+            case .streams: .streamsGroupHeartbeat
+            }
+        // The cause omits the name of the group, which not every user may describe.
+        context.node.log.write(
+            .warn, "requestStalled", peer: "\(api)",
+            [
+                "request": api, "group": wait.group,
+                "cause":
+                    "The members of a group have waited for \((now - start).rounded), because the coordinator "
+                    + "delays their assignment. Check the initial rebalance delay and the assignment interval.",
+            ])
+    }
+}

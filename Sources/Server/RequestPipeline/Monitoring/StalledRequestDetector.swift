@@ -1,0 +1,62 @@
+internal import Health
+internal import Model
+internal import Ports
+internal import ServerCore
+internal import Telemetry
+internal import Wire
+
+/// The detector of the requests of one shard's clients that receive neither a response nor an error. Such a request
+/// stops its client just as a failed request does (decision 0518). Confined to the shard's loop.
+struct StalledRequestDetector {
+    /// The maximum number of watched requests. Further requests are ignored until the next check.
+    static let watchedMax = 10_000
+
+    private struct Watched {
+        weak var connection: ClientConnection?
+        let slot: UInt64
+        let api: ApiKey
+        let receivedAt: Instant
+    }
+
+    private var watched: [Watched] = []
+
+    /// Watches a request that its handler has not completed immediately, unless the API is exempt.
+    mutating func watch(_ request: RequestContext, in slot: UInt64, of connection: ClientConnection)
+    {
+        let api = request.header.apiKey
+        guard Self.expectsPromptResponse(api), connection.isInFlight(slot),
+            connection.isFromNode != true, watched.count < Self.watchedMax
+        else { return }
+        watched.append(
+            Watched(connection: connection, slot: slot, api: api, receivedAt: request.receivedAt))
+    }
+
+    /// Forgets the requests that have ended, and logs the oldest request if it has waited for too long.
+    mutating func check(at now: Instant, log: Log) {
+        watched.removeAll { $0.connection?.isInFlight($0.slot) != true }
+        guard let oldest = watched.first, let connection = oldest.connection,
+            now - oldest.receivedAt >= FailureEvents.stallTime
+        else { return }
+        log.write(
+            .warn, "requestStalled", peer: "\(oldest.api)",
+            [
+                "request": oldest.api, "peer": connection.peer,
+                "cause": "A request has had no response for \((now - oldest.receivedAt).rounded).",
+            ])
+    }
+
+    /// Returns true for the APIs that applications need and whose responses depend only on the cluster.
+    ///
+    /// The client chooses how long a Produce request, a fetch or an administrative request may wait. JoinGroup and
+    /// SyncGroup may wait for other members, so the group coordinator decides whether these requests are stalled.
+    private static func expectsPromptResponse(_ api: ApiKey) -> Bool {
+        switch api {
+        case .metadata, .findCoordinator, .listOffsets, .offsetFetch, .offsetCommit, .heartbeat,
+            .consumerGroupHeartbeat, .shareGroupHeartbeat, .streamsGroupHeartbeat,
+            .shareAcknowledge, .initProducerId, .addPartitionsToTxn, .addOffsetsToTxn,
+            .txnOffsetCommit, .endTxn:
+            true
+        default: false
+        }
+    }
+}

@@ -1,0 +1,24 @@
+private import Synchronization
+
+/// The record of whether a producer or a consumer has connected to a listener with the listener's current certificate
+/// and truststore. If such a client exists, a failed handshake shows a mistake of the failing client rather than a
+/// mistake of the node. Usable from any thread.
+package final class TLSAcceptance: Sendable {
+    private let state = Mutex((generation: 0, isAccepted: false))
+
+    /// The number of times that the listener has reloaded its TLS settings.
+    package var generation: Int { state.withLock { $0.generation } }
+
+    /// True if a producer or a consumer has connected since the listener has last loaded its TLS settings.
+    package var isAccepted: Bool { state.withLock { $0.isAccepted } }
+
+    /// Records a connection of a producer or a consumer. A connection that is older than the current settings proves
+    /// nothing about them.
+    ///
+    /// - Parameter generation: The value of `generation` at the time when the listener accepted the connection.
+    package func recordClient(of generation: Int) {
+        state.withLock { if $0.generation == generation { $0.isAccepted = true } }
+    }
+
+    func settingsReloaded() { state.withLock { $0 = ($0.generation + 1, false) } }
+}

@@ -1,0 +1,46 @@
+internal import Metadata
+public import Model
+
+/// A rebalance in which the members wait for the coordinator, and not for another member.
+public struct CoordinatorWait: Hashable, Sendable {
+    /// The protocol of the group.
+    public enum Kind: Sendable { case classic, consumer, share, streams }
+
+    public let group: Identifier
+    public let kind: Kind
+    /// The generation or the epoch of the group's latest assignment. The value distinguishes successive waits.
+    public let epoch: Int32
+}
+
+extension GroupCoordinatorShard {
+    /// Returns the groups whose members have done their part of a rebalance, and for which the coordinator withholds
+    /// the next assignment. The order is unspecified.
+    public func coordinatorWaits(now: Instant, time: Timestamp) -> [CoordinatorWait] {
+        let context = GroupEventContext(now: now, time: time, settings: settings, random: random)
+        var waits: [CoordinatorWait] = []
+        for group in classic.values
+        where group.phase.isPreparing && !group.members.isEmpty && group.allHaveJoined {
+            waits.append(CoordinatorWait(group: group.id, kind: .classic, epoch: group.generation))
+        }
+        for group in consumers.groups.values
+        where group.epoch > group.targetEpoch && !group.members.isEmpty
+            && group.timeUntilNextAssignment(image, context) > .zero
+        {
+            waits.append(
+                CoordinatorWait(group: group.id, kind: .consumer, epoch: group.targetEpoch))
+        }
+        for group in shares.groups.values
+        where group.epoch > group.targetEpoch && !group.members.isEmpty
+            && group.timeUntilNextAssignment(image, context) > .zero
+        {
+            waits.append(CoordinatorWait(group: group.id, kind: .share, epoch: group.targetEpoch))
+        }
+        for group in streams.groups.values
+        where group.epoch > group.targetEpoch && !group.members.isEmpty
+            && timeUntilNextAssignment(of: group, context) > .zero
+        {
+            waits.append(CoordinatorWait(group: group.id, kind: .streams, epoch: group.targetEpoch))
+        }
+        return waits
+    }
+}
