@@ -23,12 +23,12 @@ AUTHORIZER = {
 
 
 class RollingProcedures(BackupTestCase):
-    def begin(self, is_tiered=True):
+    def begin(self, is_tiered=True, mechanism=MECHANISM):
         self.bucket = os.path.join(self.scratch, "bucket")
         os.mkdir(self.bucket)
         self.tiering = {**tiering_settings(3), "remote.log.storage.url": f"file://{self.bucket}"}
         self.tiering |= {"remote.log.manager.task.interval.ms": 1000, "log.retention.check.interval.ms": 5000}
-        self.cluster = LoginCluster(3, mechanism=MECHANISM, **AUTHORIZER, **(self.tiering if is_tiered else {}))
+        self.cluster = LoginCluster(3, mechanism=mechanism, **AUTHORIZER, **(self.tiering if is_tiered else {}))
         self.addCleanup(self.cluster.stop)
         self.cluster.start(LIMIT)
         self.loads, self.backup, self.is_tiered = [], None, False
@@ -116,7 +116,24 @@ class RollingProcedures(BackupTestCase):
         self.roll(lambda _: {})
         self.finish()
 
-    def test_the_brokers_change_from_a_plaintext_listener_to_a_tls_listener(self):
+    def test_the_nodes_change_to_a_second_plain_user(self):
+        self.begin(mechanism="PLAIN")
+
+        def replace_in_logins(former, new):
+            return lambda node: {
+                key: value.replace(former, new) for key, value in node.properties.items() if key.endswith("jaas.config")
+            }
+
+        first_user = ' user_{}="{}"'.format(*NODE)
+        add_second_user = replace_in_logins(first_user, first_user + ' user_nodeb="new-secret"')
+        self.roll(lambda node: {**add_second_user(node), "super.users": AUTHORIZER["super.users"] + ";User:nodeb"})
+        self.roll(
+            replace_in_logins('username="{}" password="{}"'.format(*NODE), 'username="nodeb" password="new-secret"')
+        )
+        self.roll(replace_in_logins(first_user, ""))
+        self.finish()
+
+    def test_the_brokers_change_from_a_plaintext_listener_to_a_tls_listener_and_renew_their_certificates(self):
         self.begin()
         certificates = Certificates(os.path.join(self.scratch, "certificates"))
 
@@ -143,5 +160,9 @@ class RollingProcedures(BackupTestCase):
         pathlib.Path(self.client_file).write_text(text + trust)
         self.start_clients()
         self.roll(lambda _: {"inter.broker.listener.name": "SECURE"})
+        for node in self.cluster.nodes.values():
+            certificates.make(f"node-{node.number}")
+            self.until("the reload", lambda node=node: "certificatesReloaded" in node.tail(1_000))
+            self.check_progress()
         self.roll(lambda node: {"listeners": node.properties["listeners"].split(",", 1)[1]})
         self.finish()
