@@ -51,3 +51,11 @@ class Oracle(unittest.TestCase):
         findings = [{"remedies": [{"discardsData": False}, {"discardsData": True}]}]
         self.assertIsNotNone(objection("succeeding", "degraded", findings))
         self.assertIsNone(objection("failing", "degraded", findings))
+
+    def test_an_error_about_lost_records_is_right_only_if_the_fault_has_destroyed_records(self):
+        loss, other = (
+            {"check": check, "severity": "error", "remedies": []} for check in ("lost-records", "leaderless")
+        )
+        self.assertIsNone(objection("succeeding", "unavailable", [loss], has_lost_records=True))
+        self.assertIsNotNone(objection("succeeding", "unavailable", [loss]))
+        self.assertIsNotNone(objection("succeeding", "unavailable", [loss, other], has_lost_records=True))

@@ -9,10 +9,11 @@ import os
 import queue
 import subprocess
 import sys
+import traceback
 
 from support import ROOT
 from support.cluster import PORT_BASE
-from support.game_day.rounds import Plan, play
+from support.game_day.rounds import NO_VERDICT, Plan, play
 
 PORTS_PER_ROUND = 250
 ROUND_TIMEOUT = 600
@@ -40,14 +41,27 @@ def describe(result):
         f"[{', '.join([str(result['nodes']), result['security'], *conditions])}]: "
         f"clients {result['clients']}, {result['verdict']} {checks}"
     )
+    if result["verdict"] == NO_VERDICT:
+        line += f"\n  status: {result['tool_error']}"
+    if result["clients"] == "undecided":
+        line += f"\n  last error of a client: {result['last_error']}"
     if not result["objection"]:
         return line
     findings = "".join(f"\n    {each['severity']}: {each['what']} ({each['evidence']})" for each in result["findings"])
     return f"{line}\n  WRONG: {result['objection']}; {result['failing']}; {result['last_error']}{findings}"
 
 
+def outcome_of(result):
+    """Returns the category of a round. Only a category that starts with "right" shows that a verdict was right."""
+    if result["objection"]:
+        return "wrong"
+    if result["verdict"] == NO_VERDICT:
+        return f"without a verdict (clients {result['clients']})"
+    return "undecided" if result["clients"] == "undecided" else f"right (clients {result['clients']})"
+
+
 def play_seeds(seeds, jobs):
-    """Prints the result of each round and a summary. Returns true if every round has ended with a right verdict."""
+    """Prints the result of each round and a summary. Returns true if all rounds were played and none was wrong."""
     port_bases = queue.SimpleQueue()
     for job in range(jobs):
         port_bases.put(PORT_BASE - job * PORTS_PER_ROUND)
@@ -62,7 +76,7 @@ def play_seeds(seeds, jobs):
         finally:
             port_bases.put(port_base)
         print(describe(result), flush=True)
-        return "wrong" if result["objection"] else f"clients {result['clients']}"
+        return outcome_of(result)
 
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
         outcomes = collections.Counter(pool.map(play_seed, seeds))
@@ -83,8 +97,12 @@ def main():
     options = parser.parse_args()
     if options.plan is None:
         sys.exit(0 if play_seeds(options.seeds, options.jobs) else 1)
-    print(json.dumps(play(Plan(**options.plan), PORT_BASE)), flush=True)
-    # The clients of a broken cluster can block the shutdown of the interpreter.
+    # The clients of a broken cluster can block the shutdown of the interpreter, so the process ends without it.
+    try:
+        print(json.dumps(play(Plan(**options.plan), PORT_BASE)), flush=True)
+    except Exception:
+        traceback.print_exc()
+        os._exit(1)
     os._exit(0)
 
 

@@ -1,6 +1,7 @@
 """The faults of the game day. Each function breaks the site, and returns a description of what it has chosen."""
 
 import dataclasses
+import errno
 import glob
 import os
 import re
@@ -149,6 +150,7 @@ def damaged_file(site, random):
                 with open(path, "r+b") as file:
                     file.write(random.randbytes(200))
 
+    site.has_lost_records = len(site.nodes) == 1 and pattern != "meta.properties"
     site.restart([node], damage) if is_stopped else damage(node)
     return f"{pattern} {'deleted' if is_deleted else 'overwritten'} {on([node])}{', stopped' if is_stopped else ''}"
 
@@ -259,8 +261,15 @@ def full_disk(site, random):
     site.restart(nodes, move)
     for node in nodes:
         data = node.properties["log.dirs"]
+        # The node keeps allocating space, so the ballast grows in steps until little space is left.
         with open(os.path.join(data, "ballast"), "wb") as file:
-            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(data).free - 65_536)
+            while (excess := shutil.disk_usage(data).free - 65_536) > 0:
+                try:
+                    os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, min(excess, 1 << 20))
+                except OSError as error:
+                    if error.errno != errno.ENOSPC:
+                        raise
+                    break
     return on(nodes)
 
 

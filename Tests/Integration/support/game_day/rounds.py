@@ -13,7 +13,9 @@ from support.game_day.site import PROTOCOLS, TIMEOUT, Site
 # The seconds after the fault at which the operator checks the cluster for the first time.
 EARLY_CHECK = 12
 # The seconds after the fault at which a round ends whose clients neither keep failing nor keep succeeding.
-UNDECIDED_AFTER = 60
+UNDECIDED_AFTER = 100
+NO_VERDICT = "no verdict"
+LOSS_CHECKS = {"lost-records", "missing-records", "corrupt-records"}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -51,8 +53,16 @@ class Plan:
         )
 
 
-def objection(experience, verdict, findings):
-    """Returns the reason why the output of `status` contradicts the experience of the clients, or None."""
+def objection(experience, verdict, findings, has_lost_records=False):
+    """Returns the reason why the output of `status` contradicts the experience of the clients, or None.
+
+    The clients do not read old records again, so they succeed after a loss of acknowledged records. If the fault has
+    caused such a loss, the findings that report the loss are right.
+    """
+    if has_lost_records and experience == "succeeding":
+        findings = [each for each in findings if each["check"] not in LOSS_CHECKS]
+        if not any(each["severity"] == "error" for each in findings):
+            verdict = "degraded"
     if experience == "failing" and verdict == "healthy":
         return f"clients have failed for {OUTAGE} s, but the verdict is healthy"
     if experience == "succeeding" and verdict == "unavailable":
@@ -68,7 +78,7 @@ def check(site, clients):
     done = site.status()
     # Exit code 1 means that the tool could not examine the cluster, which is no verdict.
     assert done.returncode in (0, 1, 2, 3), done.stderr
-    report = json.loads(done.stdout) if done.returncode != 1 else {"health": "no verdict", "problems": []}
+    report = json.loads(done.stdout) if done.returncode != 1 else {"health": NO_VERDICT, "problems": []}
     failing = clients.failing(started)
     experience = "failing" if failing else "succeeding" if clients.are_succeeding(started) else "undecided"
     return {
@@ -76,8 +86,9 @@ def check(site, clients):
         "failing": failing,
         "last_error": clients.errors[-1][1] if clients.errors else None,
         "verdict": report["health"],
+        "tool_error": done.stderr.strip(),
         "findings": report["problems"],
-        "objection": objection(experience, report["health"], report["problems"]),
+        "objection": objection(experience, report["health"], report["problems"], site.has_lost_records),
     }
 
 

@@ -56,6 +56,8 @@ class Site:
 
     def __init__(self, plan, port_base, stack):
         self.plan, self.stack = plan, stack
+        # True if the fault has destroyed the only replica of acknowledged records.
+        self.has_lost_records = False
         names = ["tool", *range(1, plan.nodes + 1)] if plan.is_starved else []
         self.limits = {name: CPULimit(f"martlet-game-day-{port_base}-{name}") for name in names}
         for limit in self.limits.values():
