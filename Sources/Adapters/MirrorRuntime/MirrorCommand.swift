@@ -448,7 +448,7 @@ final class MirrorCommand {
             let topics = try planner.topics(selectedBy: command)
             result.warnings = earlierWarnings + planner.warnings(of: action, for: topics)
             result.selectedTopics = topics.map(\.name)
-            result.summary = planner.unfencingInstructions(for: fenced)
+            result.summary = planner.notes(aboutSwitchOf: topics, fenced: fenced)
             let deadline = context.loop.wallTime + .milliseconds(command.timeoutMs)
             return try planner.change(topics, by: action, fenced: fenced, deadline: deadline)
         }
@@ -491,8 +491,8 @@ final class MirrorCommand {
         result.unprotectedTopics = planner.unprotectedTopics + planner.leftoverTopics
         result.uncertainties = planner.uncertainties(of: plan.topics)
         result.warnings = planner.warnings(of: .stop, for: plan.topics) + plan.warnings
-        let olderCut = planner.olderCut(among: plan.topics).map { [$0] } ?? []
-        try report(plan.summary + olderCut, rejection: plan.rejection)
+        let notes = planner.notes(aboutFailoverOf: plan.topics, isDryRun: command.isDryRun)
+        try report(plan.summary + notes, rejection: plan.rejection)
         return planner.stop(plan, for: command)
     }
 }

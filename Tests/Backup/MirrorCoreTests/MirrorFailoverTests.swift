@@ -167,7 +167,7 @@ struct MirrorFailoverTests {
     }
 
     @Test(arguments: [true, false])
-    func `the failover of a failed topic is incomplete if it includes a topic that is being copied`(
+    func `the failover of a failed topic is incomplete, alone or with other topics`(
         includesOther: Bool
     ) throws {
         var fixture = try withCut()
@@ -177,7 +177,7 @@ struct MirrorFailoverTests {
         try #require(topics.map(\.state.phase) == [.failed, .mirroring])
         try fixture.stop(includesOther ? topics : [topics[0]])
         let failure = try fixture.planner().mirror.topics[0].state.failure
-        #expect(includesOther ? failure.contains("no longer has the topic") : failure.isEmpty)
+        #expect(failure.contains("no longer has the topic"))
     }
 
     @Test func `the schemas start with the first topic and fail over with the last topic`() throws {

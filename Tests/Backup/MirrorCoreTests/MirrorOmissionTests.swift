@@ -42,13 +42,17 @@ struct MirrorOmissionTests {
     }
 
     @Test
-    func `the failover of a paused topic is complete if only unconnected topics have later cuts`()
+    func `the failover of a paused topic is incomplete, and the dry run warns of that`()
         throws
     {
         var fixture = try withPausedTopic()
         try fixture.submit(fixture.cut(at: 20, time: 9))
-        try fixture.stop(fixture.planner().mirror.topics)
-        #expect(try fixture.planner().mirror.topics[1].state.failure.isEmpty)
+        let planner = try fixture.planner()
+        let notes = planner.notes(aboutFailoverOf: planner.mirror.topics, isDryRun: true)
+        #expect(notes.last?.contains("topic other would be incomplete") == true)
+        try fixture.stop(planner.mirror.topics)
+        let failures = try fixture.planner().mirror.topics.map(\.state.failure)
+        #expect(failures[0].isEmpty && failures[1].contains("was paused"))
     }
 
     @Test(arguments: [

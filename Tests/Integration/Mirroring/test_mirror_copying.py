@@ -106,6 +106,16 @@ class Copying(MirrorTestCase):
         mirror.tool("--resume", "--topics", "paused")
         self.wait_for_cut(mirror, "paused", [1])
 
+    def test_the_failover_of_a_paused_topic_is_reported_as_incomplete(self):
+        self.source.create_topic("outdated", 1)
+        mirror = self.mirror("outdated")
+        self.wait_for_cut(mirror, "outdated", [0])
+        mirror.tool("--pause", "--topics", "outdated")
+        write(self.source, "outdated", ["missed"])
+        self.assertIn("would be incomplete", mirror.tool("--stop", "--topics", "outdated", "--dry-run").stdout)
+        self.assertIn("The topic was paused", mirror.error_of("--stop", "--topics", "outdated"))
+        self.assertIsNone(write(self.destination, "outdated", ["new"]))
+
     def test_the_throttle_limits_the_copy(self):
         self.source.create_topic("throttled", 1)
         write(self.source, "throttled", [os.urandom(10_000) for _ in range(30)])

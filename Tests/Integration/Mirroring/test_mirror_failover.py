@@ -104,7 +104,7 @@ class Failover(MirrorTestCase):
         write(source, "orders", ["x", "y", "z"])
         mirror.tool("--resume", "--topics", "orders", check=False)
         self.assertIn("lost or rewritten records", self.wait_for_failure(mirror, "orders"))
-        mirror.tool("--stop", "--topics", "orders")
+        self.assertIn("Topic orders is incomplete", mirror.error_of("--stop", "--topics", "orders"))
         return mirror
 
     def test_resuming_a_mirror_needs_consent_to_set_aside_records_that_the_source_has_lost(self):

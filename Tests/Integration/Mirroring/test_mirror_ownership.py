@@ -90,6 +90,17 @@ class Ownership(MirrorTestCase):
         self.assertIn("max.message.bytes of topic declared is not applied", done.stderr)
         self.assertEqual(write(self.source, "declared", ["a"]).code(), KafkaError.MSG_SIZE_TOO_LARGE)
 
+    def test_the_dry_runs_of_a_failover_and_of_a_switch_show_the_counts_and_the_groups(self):
+        self.source.create_topic("previewed", 1)
+        write(self.source, "previewed", "ab")
+        commit(self.source, ["previewing"], "previewed", [1])
+        mirror = self.mirror("previewed")
+        self.wait_for_cut(mirror, "previewed", [2])
+        self.until("the group offset", lambda: committed(self.destination, "previewing") == [1])
+        for command in ("--stop", "--switch"):
+            preview = mirror.tool(command, "--topics", "previewed", "--dry-run").stdout
+            self.assertRegex(preview, r"(?s)BEYOND-CUT +NOT-COPIED\npreviewed +0 +2 .*groups continue .*: previewing")
+
     def test_the_source_reports_its_fence_only_until_the_switch_has_completed(self):
         def is_reported():
             report = run("doctor", "--bootstrap-server", self.source.bootstrap, check=False).stdout

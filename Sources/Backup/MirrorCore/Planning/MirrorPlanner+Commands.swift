@@ -176,13 +176,51 @@ extension MirrorPlanner {
                 "The topic has failed over at an older cut than the topics to which transactions connect it. "
                 + "The transactions after that cut can be incomplete."
         }
-        // A failed topic makes the failover incomplete only if the command also selects a topic that is still being
-        // copied. If the command selects only failed topics, the operator expects their state at the time of the
-        // failure.
-        guard state.phase == .failed, plan.topics.contains(where: \.state.phase.isCopying) else {
-            return ""
+        return Self.reason(forNotCopying: state) ?? ""
+    }
+
+    /// Returns the reason why a topic that is paused or has failed can lack any amount of the source's records, or nil
+    /// for a topic in another phase.
+    private static func reason(forNotCopying state: MirroredTopicState) -> String? {
+        guard !state.partitions.contains(where: \.keepsOwnRecords) else { return nil }
+        if state.phase == .paused {
+            return
+                "The topic was paused, so it lacks all records that the source has received since the pause."
         }
+        guard state.phase == .failed else { return nil }
         return "The mirror had stopped copying the topic before the failover. \(state.failure)"
+    }
+
+    /// Returns the lines that `--stop` prints after the description of its `FailoverPlan`. A dry run also names a topic
+    /// whose failover would be incomplete because that topic is not being copied.
+    package func notes(aboutFailoverOf topics: [MirroredTopic], isDryRun: Bool) -> [String] {
+        let incomplete = topics.compactMap { topic in
+            Self.reason(forNotCopying: topic.state).map {
+                "The failover of topic \(topic.name) would be incomplete. \($0)"
+            }
+        }
+        return [
+            olderCut(among: topics), movedGroups(of: topics), isDryRun ? incomplete.first : nil,
+        ]
+        .compactMap { $0 }
+    }
+
+    /// Returns the lines that `--switch` prints before it changes anything.
+    ///
+    /// - Parameter fenced: The configs of the source cluster's topics that the switch makes read-only.
+    package func notes(
+        aboutSwitchOf topics: [MirroredTopic], fenced: [Identifier: SourceTopicConfigs]
+    ) -> [String] {
+        [movedGroups(of: topics)].compactMap { $0 } + unfencingInstructions(for: fenced)
+    }
+
+    /// Returns the line that names the groups whose offsets a failover of `topics` commits, or nil if there are none.
+    private func movedGroups(of topics: [MirroredTopic]) -> String? {
+        let groups = Set(
+            topics.flatMap { image.mirroredGroupOffsets(of: $0.id).groups.map(\.groupID) })
+        guard !groups.isEmpty else { return nil }
+        return
+            "These groups continue at the source's offsets: \(Self.list(groups.sorted().map(\.text)))."
     }
 
     /// Returns the distinct reasons why the failover cuts of `topics` may contain only a part of a transaction.

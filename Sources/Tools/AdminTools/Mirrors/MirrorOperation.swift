@@ -38,7 +38,12 @@ struct MirrorOperation {
         if action == .switchOver {
             var preview = command
             preview.isDryRun = true
-            for line in try await execute(preview).summary { output.line(line) }
+            let planned = try await execute(preview)
+            if command.isDryRun, var mirror = before {
+                mirror.topics.removeAll { !planned.selectedTopics.contains($0.name) }
+                for line in MirrorOutput.failover(of: mirror) { output.line(line) }
+            }
+            for line in planned.summary { output.line(line) }
         }
         let result = try await execute(command)
         for warning in result.warnings { output.error("Warning: \(warning)") }
