@@ -16,6 +16,8 @@ struct CutFixture {
     var now = Instant.zero
     /// See `CutAttempt.assumesLinkDelay`.
     var assumesLinkDelay = false
+    /// See `CutAttempt.confirmedHighWatermarks`.
+    var confirmedHighWatermarks: [TopicPartition: Offset]?
 
     /// Creates topics that have an empty cut, and whose copies are verified and empty.
     init(_ partitionCounts: KeyValuePairs<Identifier, Int>) {
@@ -31,7 +33,7 @@ struct CutFixture {
 
     var partitions: [TopicPartition] { topics.flatMap(\.partitionNames) }
 
-    private var progress: [TopicPartition: CopyProgress] {
+    var progress: [TopicPartition: CopyProgress] {
         var all: [TopicPartition: CopyProgress] = [:]
         for partition in partitions {
             all[partition] = reports["\(partition)"].map(CopyProgress.init)
@@ -43,19 +45,22 @@ struct CutFixture {
     /// Appends an attempt. Each element of `sweeps` is one reading of the high watermarks in the order of `partitions`,
     /// with nil for an offline partition. No transaction marker is being written for the producers 7 and 8 between the
     /// readings.
-    mutating func attempt(at time: Timestamp = 1, _ sweeps: [Offset?]...) {
+    @discardableResult
+    mutating func attempt(at time: Timestamp = 1, _ sweeps: [Offset?]...) -> CutAttempt {
         let snapshots = offsetsCopy.map { [$0.partition: $0.offsetsSnapshot] } ?? [:]
         var attempt = CutAttempt(
             time: time, sourcePartitions: Set(partitions).union(snapshots.keys), progress: progress,
             groupOffsets: .snapshots(snapshots, isComplete: true),
             logStarts: Dictionary(uniqueKeysWithValues: partitions.map { ($0, .zero) }))
         attempt.assumesLinkDelay = assumesLinkDelay
+        attempt.confirmedHighWatermarks = confirmedHighWatermarks
         for sweep in sweeps.count == 1 ? sweeps + sweeps : sweeps {
             var ends = snapshots.mapValues { _ in offsetsCopy?.position ?? .zero }
             for (partition, end) in zip(partitions, sweep) { ends[partition] = end }
             attempt.receive(sweep: ends, settled: [7, 8])
         }
         history.append(attempt, topics: topics.filter(\.state.phase.isCopying), progress: progress)
+        return attempt
     }
 
     /// Lets the destination commit a partition up to `end`.

@@ -1,8 +1,9 @@
 """The records that a failover keeps if the mirror lags, if a partition is offline, or if the link is slow.
 
-One test measures the traffic of an idle mirror.
+Two tests measure the traffic between a mirror and its source.
 """
 
+import itertools
 import os
 import threading
 import time
@@ -156,6 +157,34 @@ class Link(LagTestCase):
         self.until("the deletion", lambda: len(read(destination, "wide")) == 1)
         source.create_topic("wide-later", 1)
         self.wait_for_cut(mirror, "wide-later", [0])
+
+    def test_the_cuts_of_one_busy_partition_do_not_read_the_other_partitions(self):
+        source, destination = self.source_behind_proxy(), self.cluster(1)
+        proxy = CountingProxy({PROXY_PORT: LINK_PORT})
+        self.addCleanup(proxy.stop)
+        source.create_topic("wide", 200)
+        source.create_topic("wide-busy", 1)
+        transactional, plain = self.transactional_producer(source), Producer(client_settings(source, linger_ms=0))
+        self.transact(transactional, [("wide", 7)])
+        settings = {"bootstrap_servers": f"127.0.0.1:{PROXY_PORT}", "mirror_metadata_refresh_interval_ms": 5000}
+        mirror = self.start_mirror(source, destination, "wide.*", **settings)
+        self.wait_for_cut(mirror, "wide-busy", [0])
+        ends = itertools.count(1)
+
+        def needs_little_data_for_a_cut():
+            before, end = proxy.byte_count, next(ends)
+            plain.produce("wide-busy", "v")
+            plain.flush(LIMIT)
+            self.wait_for_cut(mirror, "wide-busy", [end])
+            # One ListOffsets request for all partitions takes 8 kB, and a cut needs four readings.
+            return proxy.byte_count - before < 8_000
+
+        self.until("little traffic", needs_little_data_for_a_cut)
+        # A transaction's cut still waits for a topic that the mirror has not seen yet.
+        source.create_topic("wide-later", 1)
+        self.transact(transactional, [("wide", 100), ("wide-later", 0)])
+        self.until("the transaction's cut", lambda: mirror.cut("wide")[100] > 0)
+        self.assertGreater((mirror.cut("wide-later") or [0])[0], 0)
 
     def test_a_producer_that_commits_within_one_round_trip_gets_exact_cuts(self):
         source, destination = self.source_behind_proxy(), self.cluster(1)

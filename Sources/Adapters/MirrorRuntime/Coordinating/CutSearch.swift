@@ -95,17 +95,18 @@ final class CutSearch {
 
     private func readLogStarts() {
         let partitions = copying.flatMap(\.partitionNames).filter(hasLeader)
-        source.offsets(.earliest, of: partitions, in: topology) { [self] starts in
+        coordinator.logRanges.logStarts(of: partitions, in: topology) { [self] starts in
             (logStarts, sourceFailure) = (starts.values, starts.failure)
             beginAttempt(settled: [])
         }
     }
 
     private func beginAttempt(settled: Set<ProducerID>) {
-        let attempt = CutAttempt(
+        var attempt = CutAttempt(
             time: loop.wallTime, sourcePartitions: Set(topology.partitions.keys),
             progress: collectProgress(),
             groupOffsets: reader?.groupOffsets ?? .fetched(fetchedOffsets), logStarts: logStarts)
+        attempt.confirmedHighWatermarks = coordinator.topologyCache.confirmedHighWatermarks
         // The first attempt of a search overlaps its requests even on a fast link, because the overlapping requests
         // also measure the round-trip time.
         let isUseful =
@@ -116,7 +117,6 @@ final class CutSearch {
         let partitions = attempt.partitions.filter(hasLeader)
         OverlappingSweepReader(of: partitions, in: topology, for: coordinator).run {
             [self] readings, failure in
-            var attempt = attempt
             let roundTrip = coordinator.roundTrips.shortest
             // With a single source broker, the order of the requests needs no assumption about the network delay. That
             // broker executes the requests of one connection in order.
@@ -134,7 +134,8 @@ final class CutSearch {
     }
 
     private func sweep(_ attempt: CutAttempt, settled: Set<ProducerID>) {
-        source.offsets(.latest, of: attempt.partitions.filter(hasLeader), in: topology) {
+        coordinator.logRanges.highWatermarks(of: attempt.partitions.filter(hasLeader), in: topology)
+        {
             [self] ends in
             var attempt = attempt
             attempt.receive(sweep: ends.values, settled: settled)
@@ -144,20 +145,33 @@ final class CutSearch {
     }
 
     private func continueSweeps(of attempt: CutAttempt) {
-        guard attempt.sweepCount < SweepHistory.sweepsPerSearch else { return finish(attempt) }
+        let needsConfirmation = attempt.needsConfirmation(progress: collectProgress())
+        guard attempt.sweepCount < SweepHistory.sweepsPerSearch else {
+            return needsConfirmation ? confirm(attempt) : finish(attempt)
+        }
+        // ListTransactions lists all transactional IDs, and only a cut with new transactions needs that list.
+        guard needsConfirmation else { return sweep(attempt, settled: []) }
         source.settledProducers(in: topology) { [self] in sweep(attempt, settled: $0) }
     }
 
-    /// Adds an attempt to find a failover cut to the coordinator's `CutHistory`. All source brokers must first confirm
-    /// that the attempt has read the high watermarks from the current leaders.
-    private func finish(_ attempt: CutAttempt) {
+    /// Finishes an attempt once all brokers have confirmed that the attempt has read the high watermarks from the
+    /// current leaders, and that the source has no further partitions.
+    private func confirm(_ attempt: CutAttempt) {
         source.confirm(topology) { [self] result in
             guard result.error == nil else { return fail(result.error) }
-            coordinator.history.append(attempt, topics: copying, progress: collectProgress())
-            reader?.forgetRuns(before: coordinator.history)
-            deadline = deadline ?? loop.now + Self.waitTimeout
-            queryLeaders()
+            var attempt = attempt
+            attempt.confirmedHighWatermarks = nil
+            coordinator.topologyCache.recordConfirmation(
+                of: topology, after: attempt, now: loop.now)
+            finish(attempt)
         }
+    }
+
+    private func finish(_ attempt: CutAttempt) {
+        coordinator.history.append(attempt, topics: copying, progress: collectProgress())
+        reader?.forgetRuns(before: coordinator.history)
+        deadline = deadline ?? loop.now + Self.waitTimeout
+        queryLeaders()
     }
 
     // MARK: Selection

@@ -23,7 +23,7 @@ extension MirrorCoordinator {
         let copying = planner.mirror.topics.filter(\.state.phase.isCopying)
         idleSource = nil
         guard !copying.isEmpty else {
-            recordIdleSource(at: MirrorCut(), planner, in: topology)
+            idleSource = IdleSource(at: MirrorCut(), of: planner.mirror.topics, in: topology)
             return then(nil)
         }
         let sourceTopics = SourceTopic.all(in: topology)
@@ -39,7 +39,8 @@ extension MirrorCoordinator {
             then(error)
         }
         prepareSwitch(of: copying.filter { $0.state.phase == .switching }, in: topology) { [self] in
-            manager.queryProgress(ClusterMirrorQuery(mirrorName: name)) { [self] reports in
+            let query = ClusterMirrorQuery(mirrorName: name, includesTransactions: true)
+            manager.queryProgress(query) { [self] reports in
                 advanceLogStarts(of: copying, in: topology, planner, reports) { [self] hasChanged in
                     guard !hasChanged else { return repeatRound() }
                     CutSearch(for: self, planner, in: topology, reports: reports).run { [self] in
@@ -49,7 +50,8 @@ extension MirrorCoordinator {
                         store(outcome.cut, planner) { [self] in
                             let error = $0 ?? outcome.problem
                             if error == nil {
-                                recordIdleSource(at: outcome.cut, planner, in: topology)
+                                idleSource = IdleSource(
+                                    at: outcome.cut, of: planner.mirror.topics, in: topology)
                             }
                             finish(error)
                         }

@@ -67,8 +67,7 @@ extension MirrorCoordinator {
 
     /// Returns true if it is time to compare the source cluster's configs and ACLs with those of this cluster.
     func isRefreshDue(_ planner: MirrorPlanner) -> Bool {
-        let delay = idleSource?.refreshDelay(settings) ?? .zero
-        return loop.now >= following.refreshTime + delay
+        loop.now >= following.refreshTime
             || planner.mirror.topics.map(\.state.phase) != following.phases
     }
 
@@ -179,7 +178,8 @@ extension MirrorCoordinator {
     private func beginRefresh(_ found: SourceCluster.TopicConfigResults, _ planner: MirrorPlanner) {
         let previous = following.configChanges
         following = Following(
-            refreshTime: loop.now + settings.refreshInterval,
+            refreshTime: loop.now
+                + settings.comparisonInterval(topicCount: planner.mirror.topics.count),
             phases: planner.mirror.topics.map(\.state.phase),
             refreshProblems: [found.problem].compactMap { $0 },
             isOffsetsTopicHidden: following.isOffsetsTopicHidden, clients: following.clients,

@@ -43,10 +43,6 @@ extension MirrorCoordinator {
     func pollIdleSource(_ topology: ClusterTopology, then: @escaping (_ isUnchanged: Bool) -> Void)
     {
         guard let idle = idleSource, idle.topology == topology else { return then(false) }
-        // Use the brokers in turn, because a broker that is partitioned from its controller reports no changes.
-        source.changeTopologySource()
-        idleSource?.recordMetadata(
-            partitionCount: source.listedPartitionCount, settings: settings, now: loop.now)
         guard idle.hasPartitions else { return then(true) }
         // If the mirror has gained the permission to read `__consumer_offsets` since the stored failover cut, report a
         // change. The next cut then gets exact group offsets.
@@ -56,14 +52,5 @@ extension MirrorCoordinator {
         source.groupOffsets(in: topology) { result in
             then(result.value.map { idle.hasSameOffsets(as: .fetched($0)) } ?? false)
         }
-    }
-
-    /// Records the state of the source cluster at a failover cut that has just been stored, so that the coordinator can
-    /// later detect whether the source has stayed idle.
-    func recordIdleSource(at cut: MirrorCut, _ planner: MirrorPlanner, in topology: ClusterTopology)
-    {
-        idleSource = IdleSource(at: cut, of: planner.mirror.topics, in: topology)
-        idleSource?.recordMetadata(
-            partitionCount: source.listedPartitionCount, settings: settings, now: loop.now)
     }
 }

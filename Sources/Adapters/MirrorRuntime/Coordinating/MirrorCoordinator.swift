@@ -32,6 +32,8 @@ final class MirrorCoordinator {
     let settings: MirrorSettings
     let source: SourceCluster
     let reader: OffsetsReader
+    let logRanges: LogRangeReader
+    var topologyCache: TopologyCache
     /// The state of the periodic copying of the source cluster's topic list, configs and ACLs.
     var following = Following()
     var history = CutHistory()
@@ -83,6 +85,7 @@ final class MirrorCoordinator {
         }
         reader = OffsetsReader(
             mirror, loop: manager.context.loop, entropy: manager.context.node.world.entropy)
+        (logRanges, topologyCache) = (LogRangeReader(source), TopologyCache(mirror.settings))
     }
 
     var loop: any EventLoop { manager.context.loop }
@@ -238,12 +241,36 @@ final class MirrorCoordinator {
         let start = loop.now
         renewCutIfIdle(planner) { [self] in
             guard let current = currentPlanner() else { return repeatRound() }
-            if let idleSource, loop.now < idleSource.metadataTime, !isRefreshDue(current),
-                current.topicsToUnfence.isEmpty
-            {
+            if needsCurrentTopology(current) { topologyCache.invalidate() }
+            if idleSource != nil, !topologyCache.isPollDue(now: loop.now), !isRefreshDue(current) {
                 return finishRound(from: start, nil)
             }
             readSource(current, roundStart: start)
+        }
+    }
+
+    /// Returns true if the coordinator must not rely on cached metadata of the source cluster.
+    private func needsCurrentTopology(_ planner: MirrorPlanner) -> Bool {
+        !planner.topicsToUnfence.isEmpty
+            || planner.mirror.topics.contains { $0.state.phase == .switching }
+    }
+
+    /// Returns the confirmed topology, or reads the topology from one broker if a poll or a refresh is due.
+    private func readTopology(
+        _ planner: MirrorPlanner, then: @escaping SourceCluster.Completion<ClusterTopology>
+    ) {
+        if !isRefreshDue(planner), let topology = topologyCache.topology(now: loop.now) {
+            return then(.success(topology))
+        }
+        // Use the brokers in turn, because a broker that is partitioned from its controller reports no changes. A
+        // failed round has already selected the next broker.
+        if roundFailure == nil { source.changeTopologySource() }
+        source.topology(ofCluster: planner.mirror.definition.sourceClusterID) { [self] result in
+            if let topology = result.value {
+                topologyCache.recordPoll(
+                    topology, partitionCount: source.listedPartitionCount, now: loop.now)
+            }
+            then(result)
         }
     }
 
@@ -264,7 +291,7 @@ final class MirrorCoordinator {
             reader.follow(nil)
             return schedule(after: Self.idleInterval) { $0.runRound() }
         }
-        source.topology(ofCluster: mirror.definition.sourceClusterID) { [self] result in
+        readTopology(planner) { [self] result in
             sourceFailure = result.error.map { ($0.description, sourceFailure?.since ?? start) }
             guard let topology = result.value else { return finishRound(from: start, result.error) }
             guard !isClosed else { return }
@@ -302,9 +329,11 @@ final class MirrorCoordinator {
     private func finishRound(from start: Instant, _ error: BackupError?) {
         guard !isClosed else { return }
         roundFailure = error.map { ($0.description, roundFailure?.since ?? start) }
-        var delay = max(start + settings.cutInterval - loop.now, Self.busyInterval)
+        let interval = topologyCache.cutInterval(afterRoundAt: start)
+        var delay = max(start + interval - loop.now, Self.busyInterval)
         if let roundFailure {
             idleSource = nil
+            topologyCache.invalidate()
             source.changeTopologySource()
             // Retry sooner after the first failures, because most failures last only as long as a leader change.
             delay = min(

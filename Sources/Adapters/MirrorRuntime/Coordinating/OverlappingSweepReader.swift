@@ -36,7 +36,8 @@ final class OverlappingSweepReader {
     private func send(readingAt index: Int) {
         let (source, sent) = (coordinator.source, loop.now)
         if index.isMultiple(of: 2) {
-            source.offsets(.latest, of: partitions, in: topology) { [self] in
+            coordinator.logRanges.highWatermarks(of: partitions, in: topology, session: index / 2) {
+                [self] in
                 failure = failure ?? $0.failure
                 record(.highWatermarks($0.values), sent: sent)
             }

@@ -42,6 +42,9 @@ package struct CutAttempt {
     /// True if the requests for the high watermarks have overlapped in time. Their order of execution then rests on an
     /// assumption about the network delay to the source cluster's brokers (see `OverlappingSweeps`).
     package var assumesLinkDelay = false
+    /// The last high watermarks before an earlier confirmation of the topology, on which this attempt relies. The value
+    /// is nil if the source's brokers confirm the topology after this attempt's own readings.
+    package var confirmedHighWatermarks: [TopicPartition: Offset]?
 
     package init(
         time: Timestamp, sourcePartitions: Set<TopicPartition>,
@@ -75,6 +78,29 @@ package struct CutAttempt {
         sweeps.append(Sweep(settled: settled, highWatermarks: sweep))
     }
 
+    /// Returns true if the source's brokers must confirm the topology after the readings.
+    ///
+    /// A lagging copy always needs the confirmation, because the records that it lacks may have a first transaction.
+    package func needsConfirmation(progress: [TopicPartition: CopyProgress]) -> Bool {
+        confirmedHighWatermarks == nil
+            || progress.contains {
+                copies[$0.key] != nil && $0.value.isLagging
+                    || hasUnconfirmedTransactions(in: $0.key, $0.value)
+            }
+    }
+
+    /// Returns true if a partition may have a transaction that had not ended before the last confirmation of the
+    /// topology. Such a transaction may also have written to a new partition, or to a new leader.
+    private func hasUnconfirmedTransactions(in partition: TopicPartition, _ copy: CopyProgress)
+        -> Bool
+    {
+        guard let confirmedHighWatermarks, !copy.producers.isEmpty,
+            let end = sweeps.last?.highWatermarks[partition]
+        else { return false }
+        return confirmedHighWatermarks[partition] != end
+            || copy.runs.contains { $0.offsets.lowerBound < end && $0.markerOffset ?? end >= end }
+    }
+
     var snapshots: [TopicPartition: OffsetsSnapshot] {
         guard case .snapshots(let snapshots, _) = groupOffsets else { return [:] }
         return snapshots
@@ -96,13 +122,15 @@ package struct CutAttempt {
         case behind
         /// The attempt cannot yield a failover cut for the partition. Either the source partition was unreadable, or
         /// the copy had not been compared with the source cluster's log when the attempt began. This status also
-        /// applies if the copy has since read an offset gap, or has moved to another leader.
+        /// applies if the copy has since read an offset gap or has moved to another leader, and if the partition has
+        /// new transactions although the source's brokers have not confirmed the topology after this attempt.
         case invalid
     }
 
     func status(of partition: TopicPartition, _ copy: CopyProgress?) -> Status {
         guard let copy, let initial = copies[partition], copy.generation == initial.generation,
-            let end = sweeps.last?.highWatermarks[partition]
+            let end = sweeps.last?.highWatermarks[partition],
+            !hasUnconfirmedTransactions(in: partition, copy)
         else { return .invalid }
         return copy.committedEnd >= end ? .reached : .behind
     }

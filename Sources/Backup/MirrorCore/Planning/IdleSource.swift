@@ -7,20 +7,9 @@ package import Model
 /// that cut is still current (decision 0520).
 ///
 /// The leaders' incremental fetches show that no mirrored partition has changed, so an idle mirror needs no search for
-/// a new cut. Only new topics, configs and ACLs must still be polled. The intervals of these polls grow with the size
-/// of the responses.
+/// a new cut. Only new topics, configs and ACLs must still be polled.
 package struct IdleSource {
-    /// The amount by which each partition of the source cluster lengthens the interval between an idle mirror's
-    /// Metadata requests.
-    private static let metadataIntervalPerPartition = Duration.milliseconds(5)
-    /// An idle mirror delays the reading of the source cluster's configs by one refresh interval for each multiple of
-    /// this number of mirrored topics.
-    private static let topicsPerRefreshInterval = 10
-    private static let refreshDelayMax = Duration.seconds(55)
-
     package let topology: ClusterTopology
-    /// The time of the next request for the source cluster's metadata.
-    package private(set) var metadataTime = Instant.zero
     private let phases: [TopicID: MirrorPhase]
     private let partitions: Set<TopicPartition>
     private let groupOffsets: [GroupPartition: GroupOffset]
@@ -90,22 +79,5 @@ package struct IdleSource {
         case .fetched(let fetched): offsets = fetched
         }
         return offsets.filter { partitions.contains($0.key.partition) } == groupOffsets
-    }
-
-    /// Schedules the next request for the source cluster's metadata.
-    ///
-    /// - Parameter partitionCount: The number of all partitions in the latest response.
-    package mutating func recordMetadata(
-        partitionCount: Int, settings: MirrorSettings, now: Instant
-    ) {
-        metadataTime =
-            now + min(Self.metadataIntervalPerPartition * partitionCount, settings.refreshInterval)
-    }
-
-    /// Returns the time by which the idle mirror delays the next comparison of the configs and the ACLs.
-    package func refreshDelay(_ settings: MirrorSettings) -> Duration {
-        min(
-            settings.refreshInterval * (phases.count / Self.topicsPerRefreshInterval),
-            Self.refreshDelayMax)
     }
 }

@@ -112,7 +112,13 @@ package struct MirrorSettings {
         "message.downconversion.enable",
     ]
 
+    /// The number of mirrored topics for which the configs are read one refresh interval later.
+    private static let topicsPerRefreshInterval = 10
+    private static let comparisonDelayMax = Duration.seconds(55)
+
     package private(set) var cutInterval = Duration.milliseconds(500)
+    /// False if `cutInterval` is the default, which `TopologyCache` extends for a large source.
+    private(set) var isCutIntervalSet = false
     package private(set) var refreshInterval = Duration.seconds(5)
     package private(set) var bytesPerSecond: Int?
     package private(set) var replicationFactor: Int?
@@ -131,6 +137,7 @@ package struct MirrorSettings {
         do { _ = try SettingsReader(properties).update(&self, by: Self.table) } catch {
             throw MirrorError(error.description, code: .invalidConfig)
         }
+        isCutIntervalSet = properties["mirror.cut.interval.ms"] != nil
         let known = Self.table.map(\.entry.name)
         if let name = properties.keys.first(where: {
             $0.hasPrefix("mirror.") && !known.contains($0)
@@ -148,6 +155,13 @@ package struct MirrorSettings {
         )
         excludedConfigs = try NamePatterns(excludedConfigTexts)
         followedConfigs = SettingTables.topic.map(\.name).filter { copies(config: $0) }
+    }
+
+    /// Returns the time between two comparisons of the configs and the ACLs. That time grows with the number of
+    /// mirrored topics, because the source returns all configs of each topic (decision 0520).
+    package func comparisonInterval(topicCount: Int) -> Duration {
+        let delay = refreshInterval * (topicCount / Self.topicsPerRefreshInterval)
+        return refreshInterval + min(delay, Self.comparisonDelayMax)
     }
 
     /// Returns true if the mirror's patterns select a topic. Internal topics are never selected.

@@ -1,0 +1,108 @@
+internal import BackupCore
+internal import BackupRuntime
+internal import ClientRuntime
+internal import MirrorCore
+internal import Model
+internal import Ports
+internal import WireMessages
+
+/// The reader of the source's high watermarks and log start offsets for the attempts to find a cut. It reads the
+/// `QuietPartitions` with incremental fetches (KIP-227) that do not wait, and the other partitions with ListOffsets.
+final class LogRangeReader {
+    typealias Offsets = SourceCluster.PartitionResults<Offset>
+    private typealias Responses = SourceCluster.PartitionResults<FetchResponse.PartitionData>
+
+    private let source: SourceCluster
+    private var quiet = QuietPartitions()
+    /// The fetch sessions by their number and by the source's leader.
+    private var sessions: [Int: [BrokerID: SourceFetchSession]] = [:]
+
+    init(_ source: SourceCluster) { self.source = source }
+
+    private var now: Instant { source.admin.loop.now }
+
+    /// Reads the high watermarks of all partitions of an attempt. The partitions must be sorted.
+    ///
+    /// - Parameter session: The number of the fetch session. A session permits one request at a time, so readings that
+    ///   overlap need different numbers.
+    func highWatermarks(
+        of partitions: [TopicPartition], in topology: ClusterTopology, session: Int = 0,
+        then: @escaping (Offsets) -> Void
+    ) {
+        read(.latest, of: partitions, in: topology, session: session) { [self] results in
+            quiet.record(highWatermarks: results.values, in: topology, now: now)
+            then(results)
+        }
+    }
+
+    /// Reads the log start offsets of sorted partitions.
+    func logStarts(
+        of partitions: [TopicPartition], in topology: ClusterTopology,
+        then: @escaping (Offsets) -> Void
+    ) {
+        // This reading omits `__consumer_offsets`. With the session of the high watermarks, each attempt would remove
+        // the partitions of that topic from the session, and add them again.
+        read(.earliest, of: partitions, in: topology, session: -1, then: then)
+    }
+
+    private func read(
+        _ spec: OffsetSpec, of partitions: [TopicPartition], in topology: ClusterTopology,
+        session number: Int, then: @escaping (Offsets) -> Void
+    ) {
+        var listed: [TopicPartition] = []
+        var fetches: [BrokerID: [BackupSession.Fetch]] = [:]
+        for partition in partitions {
+            guard let offset = quiet.fetchOffset(of: partition, in: topology, now: now),
+                let found = topology.partitions[partition]
+            else {
+                listed.append(partition)
+                continue
+            }
+            fetches[found.leader, default: []].append(
+                BackupSession.Fetch(
+                    partition: partition, offset: offset, lastFetchedEpoch: .none,
+                    leaderEpoch: found.leaderEpoch))
+        }
+        var (offsets, responses): (Offsets?, [Responses]?) = (nil, nil)
+        let requested = fetches.values.flatMap { $0.map(\.partition) }.sorted()
+        let finishIfComplete = { [self] in
+            guard let offsets, let responses else { return }
+            then(adding(spec, of: requested, from: responses, to: offsets))
+        }
+        source.offsets(spec, of: listed, in: topology) {
+            offsets = $0
+            finishIfComplete()
+        }
+        source.gather(fetches.sorted { $0.key < $1.key }) { leader, done in
+            let session = sessions[number]?[leader.key] ?? SourceFetchSession()
+            sessions[number, default: [:]][leader.key] = session
+            source.fetchPartitions(
+                leader.value, in: topology, bytesMax: 1, waitsForRecords: false, session: session,
+                then: done)
+        } then: { (all: [Responses]) in
+            responses = all
+            finishIfComplete()
+        }
+    }
+
+    /// Returns `listed` together with the offsets that the Fetch responses have for the quiet partitions.
+    private func adding(
+        _ spec: OffsetSpec, of partitions: [TopicPartition], from responses: [Responses],
+        to listed: Offsets
+    ) -> Offsets {
+        var results = listed
+        for partition in partitions {
+            let found = responses.lazy.compactMap { $0.values[partition] }.first
+            let offset = spec == .latest ? found?.highWatermark : found?.logStartOffset
+            if found?.errorCode == ErrorCode.none, let offset, (0...1 << 62).contains(offset) {
+                results.values[partition] = Offset(offset)
+                continue
+            }
+            quiet.recordFailedFetch(now: now)
+            results.failure =
+                results.failure ?? responses.lazy.compactMap(\.failure).first
+                ?? BackupError("The source has not returned the offsets of \(partition).")
+        }
+        return results
+    }
+}
