@@ -11,8 +11,11 @@ SIGNAL = """INSERT INTO signals (type, data) VALUES ('execute-snapshot', '{"data
 
 
 class EdgeCases(CaptureTestCase):
-    def snapshot_during(self, ddl, tables="items"):
-        """Requests a snapshot, and commits `ddl` once the snapshot's transaction waits for its lock."""
+    def snapshot_during(self, ddl, tables="items", outlasts_wait=False):
+        """Requests a snapshot, and commits `ddl` once the snapshot's transaction waits for its lock.
+
+        With `outlasts_wait`, the commit happens only after the snapshot's first transaction has ended.
+        """
         with subprocess.Popen(
             self.postgres.client(self.name), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
         ) as session:
@@ -20,6 +23,10 @@ class EdgeCases(CaptureTestCase):
             self.assertEqual(session.stdout.readline(), "locked\n")
             self.sql(SIGNAL % tables)
             self.wait(lambda: self.sql("SELECT 1 FROM pg_locks WHERE NOT granted"), "the snapshot to wait")
+            if outlasts_wait:
+                waiter = "SELECT virtualtransaction FROM pg_locks WHERE NOT granted"
+                first = self.sql(waiter)
+                self.wait(lambda: self.sql(waiter) != first, "the snapshot to give up its wait")
             session.communicate("COMMIT;")
 
     def prepare_signals(self, name, setup=ITEMS, **settings):
@@ -40,6 +47,11 @@ class EdgeCases(CaptureTestCase):
     def test_snapshot_has_all_rows_of_a_table_that_is_rewritten_as_the_snapshot_starts(self):
         self.prepare_signals("rewrite")
         self.snapshot_during("ALTER TABLE items ALTER version TYPE bigint")
+        self.assertEqual(len(self.wait_for_events(30)), 30)
+
+    def test_snapshot_gives_up_a_long_wait_for_a_lock_and_completes_later(self):
+        self.prepare_signals("long_lock")
+        self.snapshot_during("LOCK TABLE items", outlasts_wait=True)
         self.assertEqual(len(self.wait_for_events(30)), 30)
 
     def test_snapshot_has_all_rows_of_a_partition_that_is_rewritten_as_the_snapshot_starts(self):

@@ -91,8 +91,12 @@ final class SnapshotReader: SnapshotPart {
 
     /// Locks the tables that this transaction reads. Returns the first table that DDL has changed since the transaction
     /// began. The transaction is unusable in that case, because a rewritten table appears empty to it.
+    ///
+    /// A lock request can queue behind DDL that waits for another connection of the same task. PostgreSQL cannot detect
+    /// that deadlock, so the wait ends with a transient error, after which the task closes all its connections.
     func lockTables() throws -> TableName? {
-        try remaining.prefix(request.kind == .incremental ? 1 : .max).first {
+        try catalog.connection.executeScript("SET LOCAL lock_timeout = '10s'")
+        return try remaining.prefix(request.kind == .incremental ? 1 : .max).first {
             try !catalog.lockIfUnchanged($0)
         }?.name
     }
