@@ -191,7 +191,8 @@ extension ClusterMirrorResult.Topic {
 
 extension ClusterMirrorResult.Partition {
     /// The number of offsets by which the destination partition is behind the source partition, or nil if either log
-    /// end offset is unknown. While a problem stops the copy, the source's offset is outdated, so the lag is unknown too.
+    /// end offset is unknown. While a problem stops the copy, the source's offset is outdated, so the lag is unknown
+    /// too.
     public var lag: Int64? {
         guard sourceOffset >= 0, destinationOffset >= 0, problem.isEmpty else { return nil }
         return max(0, sourceOffset - destinationOffset)

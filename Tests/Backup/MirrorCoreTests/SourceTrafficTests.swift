@@ -30,6 +30,18 @@ struct SourceTrafficTests {
         return cache
     }
 
+    @Test(arguments: [true, false])
+    func `fetched group offsets need a new confirmation only if they have changed`(hasChanged: Bool)
+        throws
+    {
+        let offsets = [GroupPartition("billing", partition): GroupOffset(5, metadata: "")]
+        let attempt = CutAttempt(
+            time: 2, sourcePartitions: [], progress: [:],
+            groupOffsets: .fetched(hasChanged ? offsets : [:]),
+            logStarts: [:])
+        #expect(try confirmedCache(partitionCount: 100).covers(attempt) == !hasChanged)
+    }
+
     @Test func `a partition becomes quiet five seconds after its high watermark has changed`() {
         var quiet = QuietPartitions()
         #expect(quiet.fetchOffset(of: partition, in: topology(), now: start) == nil)

@@ -106,7 +106,9 @@ final class CutSearch {
             time: loop.wallTime, sourcePartitions: Set(topology.partitions.keys),
             progress: collectProgress(),
             groupOffsets: reader?.groupOffsets ?? .fetched(fetchedOffsets), logStarts: logStarts)
-        attempt.confirmedHighWatermarks = coordinator.topologyCache.confirmedHighWatermarks
+        if coordinator.topologyCache.covers(attempt) {
+            attempt.confirmedHighWatermarks = coordinator.topologyCache.confirmedHighWatermarks
+        }
         // The first attempt of a search overlaps its requests even on a fast link, because the overlapping requests
         // also measure the round-trip time.
         let isUseful =

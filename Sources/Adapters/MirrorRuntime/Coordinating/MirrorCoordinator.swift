@@ -259,7 +259,9 @@ final class MirrorCoordinator {
     private func readTopology(
         _ planner: MirrorPlanner, then: @escaping SourceCluster.Completion<ClusterTopology>
     ) {
-        if !isRefreshDue(planner), let topology = topologyCache.topology(now: loop.now) {
+        if !isRefreshDue(planner), let topology = topologyCache.topology(now: loop.now),
+            !reader.hasNewerEpoch(than: topology)
+        {
             return then(.success(topology))
         }
         // Use the brokers in turn, because a broker that is partitioned from its controller reports no changes. A

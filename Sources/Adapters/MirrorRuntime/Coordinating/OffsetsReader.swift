@@ -70,6 +70,13 @@ final class OffsetsReader {
     /// True if the source cluster has `__consumer_offsets`, and has not denied reading that topic.
     var isReading: Bool { !targets.isEmpty && !targets.values.contains(where: \.isDenied) }
 
+    /// Returns true if this reader has read a batch of a leader that `topology` does not know yet.
+    func hasNewerEpoch(than topology: ClusterTopology) -> Bool {
+        targets.contains { partition, target in
+            topology.partitions[partition].map { $0.leaderEpoch < target.copy.lastEpoch } ?? false
+        }
+    }
+
     /// Reads the partitions of `__consumer_offsets` in `topology`, or no partition if `topology` is nil. A partition
     /// whose log has changed at the source cluster, or whose tombstones may have been missed, is read again from its
     /// start.

@@ -101,6 +101,10 @@ package struct CutAttempt {
             || copy.runs.contains { $0.offsets.lowerBound < end && $0.markerOffset ?? end >= end }
     }
 
+    var fetchedOffsets: [GroupPartition: GroupOffset]? {
+        if case .fetched(let offsets) = groupOffsets { offsets } else { nil }
+    }
+
     var snapshots: [TopicPartition: OffsetsSnapshot] {
         guard case .snapshots(let snapshots, _) = groupOffsets else { return [:] }
         return snapshots

@@ -18,6 +18,8 @@ package struct TopologyCache {
         /// The last high watermarks that were read before the confirmation.
         let highWatermarks: [TopicPartition: Offset]
         let time: Instant
+        /// The group offsets of the confirmed attempt, if the mirror had fetched them from the group coordinators.
+        let fetchedOffsets: [GroupPartition: GroupOffset]?
     }
 
     private let settings: MirrorSettings
@@ -31,6 +33,14 @@ package struct TopologyCache {
 
     /// See `CutAttempt.confirmedHighWatermarks`.
     package var confirmedHighWatermarks: [TopicPartition: Offset]? { confirmation?.highWatermarks }
+
+    /// Returns true if `attempt` may rely on the last confirmation.
+    ///
+    /// Group offsets from the group coordinators do not show whether a transaction has committed them. After these
+    /// offsets have changed, such a transaction may have written its output to a partition that the topology lacks.
+    package func covers(_ attempt: CutAttempt) -> Bool {
+        attempt.fetchedOffsets == nil || attempt.fetchedOffsets == confirmation?.fetchedOffsets
+    }
 
     package func isPollDue(now: Instant) -> Bool {
         let interval = min(Self.pollIntervalPerPartition * partitionCount, settings.refreshInterval)
@@ -56,7 +66,7 @@ package struct TopologyCache {
     ) {
         confirmation = Confirmation(
             topology: topology, highWatermarks: attempt.sweeps.last?.highWatermarks ?? [:],
-            time: now)
+            time: now, fetchedOffsets: attempt.fetchedOffsets)
         readTime = now
     }
 

@@ -180,7 +180,8 @@ extension ProducerStateMachine {
         bumpEpochIfNeeded(of: queue, now: now)
     }
 
-    /// Performs the requested epoch bump of `queue` if it is due, and requests a new producer ID if the epoch is exhausted.
+    /// Performs the requested epoch bump of `queue` if it is due, and requests a new producer ID if the epoch is
+    /// exhausted.
     mutating func bumpEpochIfNeeded(of queue: PartitionBatchQueue, now: Instant) {
         if queue.bumpEpochIfNeeded(), case .known = identity {
             identity = .unknown(notBefore: now, failures: 0)

@@ -17,7 +17,8 @@ internal import SQLClient
 ///
 /// The part `storage` is the OID of the table's TOAST table. `SET UNLOGGED` and `SET LOGGED` can both run between two
 /// queries. Each of these statements gives the table a new TOAST table, whereas `TRUNCATE`, `VACUUM FULL` and `CLUSTER`
-/// keep the OID. The part is omitted if the publication names the table, because PostgreSQL then rejects `SET UNLOGGED`.
+/// keep the OID. The part is omitted if the publication names the table, because PostgreSQL then rejects `SET
+/// UNLOGGED`.
 ///
 /// Adding a table to a publication does not wait for the transactions that are writing to the table. The stream omits
 /// the changes that these transactions have already made. The fingerprint therefore also shows whether such a

@@ -9,7 +9,8 @@ internal import Telemetry
 
 /// Replaces the current log with a complete future log.
 extension Partition {
-    /// Returns the decision of the `RemovalPolicy` about the current log, which the complete `moved` is about to replace.
+    /// Returns the decision of the `RemovalPolicy` about the current log, which the complete `moved` is about to
+    /// replace.
     func decideReplacement(by moved: FutureReplica) -> RemovalPolicy.Decision {
         let end = moved.log.logEndOffset
         let sender = moved.rebuilder == nil ? nil : followedLeadership
@@ -101,7 +102,7 @@ extension Partition {
     ///
     /// - Parameters:
     ///   - path: The path of the renamed old log, or nil if it has no files.
-    ///   - decision: The result of `decideReplacement`, which says whether the old log is deleted or set aside.
+    ///   - decision: The result of `decideReplacement`, which decides whether the old log is deleted or set aside.
     func swapLog(
         for moved: FutureReplica, leaving path: String?, _ decision: RemovalPolicy.Decision
     ) throws(LogError) {
