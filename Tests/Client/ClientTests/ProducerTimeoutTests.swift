@@ -65,7 +65,7 @@ struct ProducerTimeoutTests {
         for (epoch, sequence) in [(0, 1), (1, 0)] as [(Int16, Int32)] {
             try harness.advanceTime(by: .milliseconds(300))
             let batches = try harness.pendingRequests.map { try harness.batches($0)[0].batch }
-            #expect(batches.map(\.producerEpoch.rawValue) == [epoch])
+            #expect(batches.map(\.producerEpoch) == [epoch])
             #expect(batches.map(\.baseSequence) == [sequence])
             try harness.respondToProduce(epoch == 0 ? .outOfOrderSequenceNumber : .none)
         }

@@ -89,7 +89,7 @@ struct HealthReportTests {
             ("two pairs of five voters are separated", [0, 1, 2]),
             ("the probes of a node have failed before its restart", [1, 1, 2]),
             ("no eligible replica", [1, 0, 0]), ("no quorum leader", [nil, nil, nil]),
-            ("denied", [1, nil, nil]),
+            ("the configs of a topic cannot be read", [1, nil, nil]),
         ]
         for (name, expected) in rows {
             let report = Situation.named(name).report
