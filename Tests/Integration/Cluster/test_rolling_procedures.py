@@ -1,14 +1,15 @@
 """Runs the rolling procedures of the guides under load, with preferred elections, tiered storage and a backup.
 
-`test_upgrade.py` runs the rolling upgrade with two binaries.
+MARTLET_PREVIOUS_BINARY is the other build of the upgrade test. If it is unset, both builds are the same binary.
 """
 
+import json
 import os
 import pathlib
 import types
 
 from support.checker import Load, check
-from support.cluster import run
+from support.cluster import BINARY, run
 from support.security.certificates import Certificates
 from support.security.logins import NODE, PASSWORDS, LoginCluster
 from support.storage.backups import BackupTestCase
@@ -41,9 +42,9 @@ class RollingProcedures(BackupTestCase):
             self.tier_topic()
         self.start_clients()
 
-    def admin(self, name, *arguments):
+    def admin(self, name, *arguments, check=True):
         connection = "--bootstrap-server", self.servers, "--command-config", self.client_file
-        return run(name, *connection, *arguments, timeout=2 * LIMIT)
+        return run(name, *connection, *arguments, timeout=2 * LIMIT, check=check)
 
     def tier_topic(self):
         self.admin("configs", "--alter", "--topic", "t", "--add-config", "remote.storage.enable=true,segment.ms=2000")
@@ -99,6 +100,38 @@ class RollingProcedures(BackupTestCase):
         self.roll(lambda _: self.tiering)
         self.tier_topic()
         self.check_progress()
+        self.finish()
+
+    def test_the_nodes_are_rolled_back_and_upgraded_again(self):
+        self.begin()
+        for binary in os.environ.get("MARTLET_PREVIOUS_BINARY", BINARY), BINARY:
+            for node in self.cluster.nodes.values():
+                node.binary = binary
+            self.roll(lambda _: {})
+        self.finish()
+
+    def test_a_voter_leaves_the_quorum_and_joins_it_again(self):
+        self.begin()
+        upgrade = "features", "upgrade", "--feature", "kraft.version=1"
+        self.until("the dynamic quorum", lambda: self.admin(*upgrade, check=False).returncode == 0)
+
+        def voters():
+            status = self.admin("metadata-quorum", "describe", "--status").stdout
+            (line,) = (line for line in status.splitlines() if line.startswith("CurrentVoters:"))
+            return {voter["id"]: voter["directoryId"] for voter in json.loads(line.partition(":")[2])}
+
+        remove = "remove-controller", "--controller-id", "3", "--controller-directory-id", voters()[3]
+        self.admin("metadata-quorum", *remove)
+        self.until("two voters", lambda: sorted(voters()) == [1, 2])
+        self.check_progress()
+        # The command reads the node's settings and the client's settings from one file.
+        settings = pathlib.Path(self.scratch, "voter.properties")
+        files = self.cluster.nodes[3].config, self.client_file
+        settings.write_text("\n".join(pathlib.Path(name).read_text() for name in files))
+        connection = "--bootstrap-server", self.servers, "--command-config", str(settings)
+        run("metadata-quorum", *connection, "add-controller", timeout=LIMIT)
+        self.until("three voters", lambda: sorted(voters()) == [1, 2, 3])
+        self.roll(lambda _: {})
         self.finish()
 
     def test_the_nodes_change_to_a_second_scram_user(self):
