@@ -8,7 +8,8 @@ internal import Wire
 /// The detector of the requests of one shard's clients that receive neither a response nor an error. Such a request
 /// stops its client just as a failed request does (decision 0518). Confined to the shard's loop.
 struct StalledRequestDetector {
-    /// The maximum number of watched requests. Further requests are ignored until the next check.
+    /// The maximum number of in-flight requests whose age this detector tracks. The detector does not track further
+    /// requests until a check has removed completed requests.
     static let watchedMax = 10_000
 
     private struct Watched {

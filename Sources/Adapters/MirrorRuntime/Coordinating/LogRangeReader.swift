@@ -85,7 +85,8 @@ final class LogRangeReader {
         }
     }
 
-    /// Returns `listed` together with the offsets that the Fetch responses have for the quiet partitions.
+    /// Merges the ListOffsets results in `listed` with the offsets that Fetch responses have returned for `partitions`.
+    /// The mirror uses Fetch for partitions without recent writes, because a fetch session omits unchanged partitions.
     private func adding(
         _ spec: OffsetSpec, of partitions: [TopicPartition], from responses: [Responses],
         to listed: Offsets

@@ -15,7 +15,7 @@ final class RESTFrontend: Sendable {
     /// The endpoints that a listener serves.
     enum Scope {
         case all, withoutAdmin, admin
-        /// Only `/metrics`, which needs no authentication on this listener.
+        /// The listener serves only `/metrics`, and requires no authentication.
         case metrics
 
         func includes(_ path: [String]) -> Bool {
