@@ -57,9 +57,33 @@ public struct OffsetCheckpoint: Sendable {
     /// Durably replaces the checkpoint file with `offsets`. Blocks on disk I/O, so call it on the log directory's
     /// thread.
     public func write(_ offsets: [TopicPartition: Offset]) throws(FileError) {
-        let lines = offsets.sorted { $0.key < $1.key }.map {
-            "\($0.key.topic) \($0.key.partition) \($0.value.rawValue)"
+        try file.replace(with: Self.render(offsets))
+    }
+
+    /// Like `write`, but only syncs the file if it already has these offsets. That sync writes no data, and still
+    /// reveals a failed or stalled disk on an idle node.
+    public func update(_ offsets: [TopicPartition: Offset]) throws(FileError) {
+        let (bytes, fileSystem) = (Self.render(offsets), file.fileSystem)
+        if fileSystem.exists(file.path) {
+            let stored = try fileSystem.open(file.path, .readWrite)
+            defer { stored.close() }
+            if try stored.read(at: 0, count: bytes.count + 1) == bytes {
+                do throws(FileError) {
+                    try stored.sync()
+                    // A killed process may have renamed the file without syncing the directory.
+                    return try fileSystem.syncDirectory(file.directory)
+                } catch {
+                    throw error.asSyncFailure
+                }
+            }
         }
-        try file.replace(with: CheckpointFileFormat.render(lines))
+        try file.replace(with: bytes)
+    }
+
+    private static func render(_ offsets: [TopicPartition: Offset]) -> SharedBytes {
+        CheckpointFileFormat.render(
+            offsets.sorted { $0.key < $1.key }.map {
+                "\($0.key.topic) \($0.key.partition) \($0.value.rawValue)"
+            })
     }
 }

@@ -413,12 +413,14 @@ private final class CheckpointFileWriter: Sendable {
 
     var failure: FileError? { firstFailure.withLock { $0 } }
 
-    /// Checks that the directory still exists, and writes `file` unless it is nil. Blocks on disk I/O.
+    /// Checks that the directory still exists, and writes `file` if its contents have changed. Blocks on disk I/O.
     func write(_ file: (kind: OffsetCheckpoint.Kind, rows: [TopicPartition: Offset])?) {
         guard failure == nil else { return }
         do throws(FileError) {
             try directory.checkPresent()
-            if let file { try directory.write(file.kind, file.rows) }
+            guard let file else { return }
+            try OffsetCheckpoint(file.kind, in: directory.path, on: directory.fileSystem)
+                .update(file.rows)
         } catch {
             firstFailure.withLock { $0 = error }
         }
