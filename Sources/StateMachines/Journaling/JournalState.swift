@@ -14,9 +14,9 @@ public struct JournalState: Sendable {
     /// The size in bytes from which a log syncs its segment instead of using the journal. For such a large commit,
     /// writing the batches twice costs more than the journal saves.
     public static let commitBytesLimit = 64 << 10
-    /// The smallest and the largest number of bytes by which the file grows during the first pass over the ring. A sync
-    /// after the file has grown also commits the file system's own journal, so a busy journal grows in large steps.
-    static let growthBytes = (min: 1 << 20, max: 4 << 20)
+    /// The number of bytes by which the file grows during the first pass over the ring. Commits wait for each step, and
+    /// its sync also commits the file system's own journal.
+    static let growthBytes = 1 << 20
     /// The age of the oldest live group at which a round starts.
     public static let roundInterval = Duration.seconds(30)
     /// The delay before the next round if a round has released nothing, because the disk was full.
@@ -243,7 +243,7 @@ public struct JournalState: Sendable {
         }
         let fileSize = JournalHeader.blockSize + header.initializedBytes
         if min(header.capacity, end) > header.initializedBytes {
-            let step = end > Self.growthBytes.max ? Self.growthBytes.max : Self.growthBytes.min
+            let step = Self.growthBytes
             let grown = JournalHeader.blockSize + (end + step - 1) / step * step
             write.growth = fileSize..<min(header.fileSizeMax, grown)
         }

@@ -20,6 +20,7 @@ private struct JournaledBroker {
     let loop = VirtualLoop()
     let disk: MemoryFileSystem
     let handle: LogDirectoryHandle
+    let journalFlusher: VirtualFlusher
     let shard: Shard
     let scheduler: LogMaintenanceScheduler
     private(set) var partitions: [Partition] = []
@@ -34,11 +35,12 @@ private struct JournaledBroker {
         for path in ["/data", "/other"] { try disk.createDirectory(path, withParents: true) }
         disk.write([], to: "/data/\(MetaProperties.fileName)")
         try disk.syncDirectory("/")
+        journalFlusher = VirtualFlusher(loop, disk)
         handle = LogDirectoryHandle(
             id: DirectoryID(UUID(high: 1, low: 2)), path: "/data",
             flusher: VirtualFlusher(loop, disk),
             background: VirtualFlusher(loop, disk),
-            journal: Journal(in: "/data", flusher: VirtualFlusher(loop, disk), on: disk))
+            journal: Journal(in: "/data", flusher: journalFlusher, on: disk))
         try handle.openJournal(node)
         shard = Shard(
             index: 0, loop: loop, node: node, storage: BrokerStorage(directories: [handle]))
@@ -201,6 +203,44 @@ struct JournalTests {
         }
         broker.runRound()
         #expect(broker.handle.isOffline && broker.handle.journal?.liveBytes == 4_096)
+    }
+
+    @Test func `the event loop does not write the journal's file`() throws {
+        let broker = try JournaledBroker()
+        let flusher = broker.journalFlusher
+        broker.disk.fault = { operation, path in
+            operation == "write" && path.hasSuffix("journal") && !flusher.isWorking ? .failed : nil
+        }
+        try broker.write()
+        #expect(broker.handle.journal?.liveBytes == 4_096 && !broker.handle.isOffline)
+    }
+
+    @Test func `a journal whose write does not return counts as busy`() throws {
+        let broker = try JournaledBroker()
+        broker.journalFlusher.isDead = true
+        try broker.write()
+        #expect(broker.handle.journal?.busySince != nil && broker.log.durableOffset == 1)
+    }
+
+    /// The corrupt byte is in the released group at the start of the ring, or in the live group.
+    @Test(
+        arguments: [(1_048_576, nil), (2_097_152, nil), (1_048_576, 4_120), (1_048_576, 8_220)]
+            as [(Int, Int?)])
+    func `a restart keeps the journal's size unless it is damaged or has another capacity`(
+        capacity: Int, corruptByte: Int?
+    ) throws {
+        let broker = try JournaledBroker(["log.journal.bytes=\(1 << 20)"])
+        try broker.write()
+        broker.runRound()
+        try broker.write()
+        let file = try broker.disk.open("/data/\(JournalFile.name)", .readWrite)
+        if let corruptByte { try file.write([[0xFF]], at: Int64(corruptByte)) }
+        try Journal(in: "/data", flusher: TrappingFlusher(), on: broker.disk)
+            .open(capacity: capacity, memoryBytes: 1 << 20, salt: 99)
+        let isKept = capacity == 1 << 20 && corruptByte == nil
+        #expect(try file.size() == 4_096 + (isKept ? 1 << 20 : 0))
+        let journal = try broker.recover().journal
+        #expect(journal.isReplayed && journal.unsyncedPaths.isEmpty)
     }
 
     // MARK: Rounds and checkpoints

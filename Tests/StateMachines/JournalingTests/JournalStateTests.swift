@@ -44,7 +44,7 @@ struct JournalStateTests {
             _ = state.writeSynced(now: start)
         }
         let ends = growths.filter { !$0.isEmpty }.map { $0.upperBound - JournalHeader.blockSize }
-        #expect(ends == [1, 2, 3, 4, 8, 9].map { $0 << 20 })
+        #expect(ends == (1...9).map { $0 << 20 })
     }
 
     @Test(arguments: [0, 2])

@@ -7,9 +7,9 @@ internal import Synchronization
 /// The write-ahead journal of one log directory. It makes the small appends of all partitions durable with one sync,
 /// like BookKeeper's journal (decision 0346).
 ///
-/// This class executes the effects of `JournalState`, and all event loops share it. The loop whose event causes a write
-/// copies the group into the page cache. The journal's own flusher then syncs the file, so that commits never queue
-/// behind the syncs of segments.
+/// This class executes the effects of `JournalState`, and all event loops share it. The journal's own flusher encodes,
+/// writes and syncs each group, so that no event loop waits for the file, and no commit queues behind the syncs of
+/// segments.
 ///
 /// The journal accepts commits after `open` and `start`, and until `drain` or `close`.
 public final class Journal: Sendable {
@@ -68,6 +68,8 @@ public final class Journal: Sendable {
         var commits: [Waiter] = []
         var drains: [Waiter] = []
         var isClosed = false
+        /// The time at which the flusher received the write that it has not finished yet.
+        var writingSince: Instant?
 
         /// Removes and returns the submitters of the oldest `count` commits.
         mutating func takeCommits(_ count: Int) -> [Waiter] {
@@ -100,8 +102,8 @@ public final class Journal: Sendable {
     /// The pace at which the logs must be flushed.
     public var pace: FlushPace { protected.withLock { $0.state?.pace ?? .relaxed } }
 
-    /// The start time of the journal's sync in progress, or nil if no sync is in progress.
-    public var busySince: Instant? { flusher.busySince }
+    /// The start time of the journal's write or sync in progress, or nil if the journal is idle.
+    public var busySince: Instant? { protected.withLock { $0.writingSince } ?? flusher.busySince }
 
     /// The size in bytes of the largest commit that `submit` accepts, or nil if the journal is not in use.
     public var commitBytesMax: Int? {
@@ -118,8 +120,8 @@ public final class Journal: Sendable {
     /// - Parameter memoryBytes: The memory budget for the pending commits.
     public func open(capacity: Int, memoryBytes: Int, salt: UInt32) throws(LogError) {
         precondition(!isOpen, "a journal must be opened only once")
-        let header = JournalHeader(salt: salt, capacity: capacity)
         guard var file = try JournalFile(in: directory, .create, on: fileSystem) else { return }
+        let header = try file.keepingRing(in: JournalHeader(salt: salt, capacity: capacity))
         try onDisk { () throws(FileError) in try file.reset(to: header, on: fileSystem) }
         guard header.capacity > 0 else { return }
         protected.withLock { protected in
@@ -249,6 +251,27 @@ public final class Journal: Sendable {
     }
 
     private func perform(_ prepared: PreparedWrite, on loop: any EventLoop) {
+        let now = loop.clock
+        protected.withLock { $0.writingSince = now }
+        flusher.perform { [self] in
+            let failure = write(prepared)
+            protected.withLock { $0.writingSince = nil }
+            if let failure {
+                return loop.post { [self] in
+                    guard failure.kind == .noSpace else { return fail(failure) }
+                    apply(on: loop) { $0.writeFoundNoSpace(now: loop.clock) }
+                }
+            }
+            flusher.sync(prepared.files, on: loop) { [self] failure in
+                if let failure { return fail(failure) }
+                apply(on: loop) { $0.writeSynced(now: loop.clock) }
+            }
+        }
+    }
+
+    /// Copies the header, the growth and the group of a write into the page cache. Returns the error of the first
+    /// failed write. Blocks on disk I/O.
+    private func write(_ prepared: PreparedWrite) -> FileError? {
         let (write, header, file) = (prepared.write, prepared.header, prepared.files[0])
         do throws(FileError) {
             if let block = prepared.headerBlock { try file.write([block], at: 0) }
@@ -258,22 +281,16 @@ public final class Journal: Sendable {
                     Array(repeating: JournalGroup.unusedBlock, count: count),
                     at: Int64(write.growth.lowerBound))
             }
-            if !write.commits.isEmpty {
-                let group = JournalGroup.encode(
-                    write.commits, at: write.position, salt: header.salt)
-                let (first, wrapped) = header.fileRanges(at: write.position, count: group.count)
-                try file.write([group[0..<first.count]], at: Int64(first.lowerBound))
-                if !wrapped.isEmpty {
-                    try file.write([group.suffix(from: first.count)], at: Int64(wrapped.lowerBound))
-                }
+            guard !write.commits.isEmpty else { return nil }
+            let group = JournalGroup.encode(write.commits, at: write.position, salt: header.salt)
+            let (first, wrapped) = header.fileRanges(at: write.position, count: group.count)
+            try file.write([group[0..<first.count]], at: Int64(first.lowerBound))
+            if !wrapped.isEmpty {
+                try file.write([group.suffix(from: first.count)], at: Int64(wrapped.lowerBound))
             }
+            return nil
         } catch {
-            guard error.kind == .noSpace else { return fail(error) }
-            return loop.post { [self] in apply(on: loop) { $0.writeFoundNoSpace(now: loop.clock) } }
-        }
-        flusher.sync(prepared.files, on: loop) { [self] failure in
-            if let failure { return fail(failure) }
-            apply(on: loop) { $0.writeSynced(now: loop.clock) }
+            return error
         }
     }
 

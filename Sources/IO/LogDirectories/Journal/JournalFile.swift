@@ -130,6 +130,12 @@ public struct JournalFile: Sendable {
     /// Calls `body` with the entries of each live group, oldest first. Returns true if the journal is damaged.
     func forEachGroup(_ body: ([JournalEntry]) throws(LogError) -> Void) throws(LogError) -> Bool {
         guard let header else { return false }
+        return try forEachGroup(under: header, body)
+    }
+
+    private func forEachGroup(
+        under header: JournalHeader, _ body: ([JournalEntry]) throws(LogError) -> Void
+    ) throws(LogError) -> Bool {
         var scanner = JournalScanner(header)
         func read(_ range: Range<Int>) throws(LogError) -> SharedBytes {
             try onDisk { () throws(FileError) in
@@ -140,16 +146,33 @@ public struct JournalFile: Sendable {
         return scanner.isDamaged
     }
 
-    /// Durably writes the header of an empty journal, and removes the ring. The caller must have replayed the live
-    /// groups and synced the segments.
+    /// Returns the header `empty` with the initialized part of this file's ring, so that the file need not grow again.
+    /// The new salt invalidates the old groups. Returns `empty` unchanged if the journal is damaged, or if its capacity
+    /// or its format has changed.
+    func keepingRing(in empty: JournalHeader) throws(LogError) -> JournalHeader {
+        guard let header, header.capacity == empty.capacity, header.salt != empty.salt,
+            header.initializedBytes > 0,
+            try file.sizeOnDisk() >= Int64(JournalHeader.blockSize + header.initializedBytes),
+            try !forEachGroup({ _ in })
+        else { return empty }
+        var kept = empty
+        kept.initializedBytes = header.initializedBytes
+        // The new journal starts at another position, where the next startup must not find damage or a group either.
+        var hasGroups = false
+        return try forEachGroup(under: kept) { _ in hasGroups = true } || hasGroups ? empty : kept
+    }
+
+    /// Durably writes the header of an empty journal, and cuts the file after the initialized part of the ring. The
+    /// caller must have replayed the live groups and synced the segments.
     mutating func reset(to empty: JournalHeader, on fileSystem: any FileSystem) throws(FileError) {
         // Write the header first, because the journal counts as damaged if the file is shorter than the size in its
         // header.
         try file.write([nextHeaderBlock(empty)], at: 0)
         try sync()
-        if try file.size() > JournalHeader.blockSize {
+        let size = Int64(JournalHeader.blockSize + empty.initializedBytes)
+        if try file.size() > size {
             // A corrupt sector must not remain in the ring, because a later startup would report it again.
-            try file.truncate(to: Int64(JournalHeader.blockSize))
+            try file.truncate(to: size)
             try sync()
         }
         do throws(FileError) {
