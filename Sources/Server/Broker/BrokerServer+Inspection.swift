@@ -1,3 +1,4 @@
+public import Bytes
 internal import ClusterMembership
 internal import Controller
 internal import KRaftServer
@@ -75,6 +76,10 @@ public struct LocalReplicaStatus: Equatable, Sendable {
     public internal(set) var isIncomplete = false
     /// True if the log may lack tombstones or transaction markers, because the replica has missed a compaction.
     public internal(set) var needsRebuild = false
+    /// The batches that the log keeps in memory. Each element has whole batches.
+    public var tail: [SharedBytes] = []
+    /// The offset up to which the replica may have acknowledged records, to its leader or to a producer.
+    public var acknowledgedEnd = Offset.zero
 
     public init(
         key: PartitionKey, partition: TopicPartition, isLeader: Bool, leaderEpoch: LeaderEpoch,
@@ -112,6 +117,7 @@ public struct ReplicaFingerprint: Equatable, Sendable {
     fileprivate let partitionEpoch: PartitionEpoch
     fileprivate let logEndOffset: Offset
     fileprivate let highWatermark: Offset
+    fileprivate let acknowledgedEnd: Offset
     fileprivate let newestEpochStart: Offset?
     fileprivate let logStartOffset: Offset
     fileprivate let earliestOffset: Offset
@@ -235,6 +241,7 @@ extension Partition {
             leaderEpoch: leader?.leaderEpoch ?? follower?.leaderEpoch ?? .none,
             partitionEpoch: leader?.partitionEpoch ?? assigned.partitionEpoch,
             logEndOffset: log.logEndOffset, highWatermark: highWatermark,
+            acknowledgedEnd: log.hasTail ? acknowledgedEnd : .zero,
             newestEpochStart: log.latestEpochEntry?.startOffset, logStartOffset: log.logStartOffset,
             earliestOffset: log.earliestOffset, cleanedUpTo: log.cleanedUpTo,
             flushesBeforeAck: settings.flushBeforeAck,
@@ -254,6 +261,7 @@ extension Partition {
             cleanedUpTo: log.cleanedUpTo, earliestOffset: log.earliestOffset)
         status.isIncomplete = log.loss != nil
         status.needsRebuild = log.needsRebuild
+        (status.tail, status.acknowledgedEnd) = (log.tailPieces, acknowledgedEnd)
         return status
     }
 }

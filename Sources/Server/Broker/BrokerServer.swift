@@ -138,7 +138,7 @@ public final class BrokerServer: Sendable {
                 node, collectors, brokerStorage, startHTTPServer)
             setAsideMonitor = SetAsideMonitor(node: node, directories: checked.directories)
             storage = try NodeStorage.open(
-                checked, world: node.world, log: node.logging.log("storage"))
+                checked, world: node.world, memory: node.memory, log: node.logging.log("storage"))
             controlPlane = try Self.makeControlPlane(
                 node, storage, group, listening.map { LoopBound($0, on: $0.context.loop) },
                 brokerStorage, socketServer, quorumLoop)

@@ -33,7 +33,7 @@ final class NodeStorage {
     /// releases a part of the space that the previous process reserved, so that the logs can be opened.
     private static func reserveSpace(
         in directory: LogDirectoryHandle, _ all: [LogDirectoryHandle], _ fileSystem: any FileSystem,
-        _ log: Log
+        _ log: Log, tailBytes: Int
     ) throws(FileError) {
         let path = directory.path
         let volume = try fileSystem.volume(of: path)
@@ -45,7 +45,7 @@ final class NodeStorage {
                 return true
             }
         }
-        let reserve = try DiskReserve(in: path, on: fileSystem) {
+        let reserve = try DiskReserve(in: path, tailBytesMax: tailBytes, on: fileSystem) {
             for handle in neighbours where handle.markFull() {
                 log.error(
                     "diskFull",
@@ -67,7 +67,8 @@ final class NodeStorage {
 
     /// Opens the metadata log in the validated storage.
     static func open(
-        _ checked: ValidatedLogDirectories, world: NodeEnvironment, log: Log
+        _ checked: ValidatedLogDirectories, world: NodeEnvironment, memory: MemoryPlan = .unlimited,
+        log: Log
     ) throws(StartError) -> NodeStorage {
         let configuration = checked.configuration
         guard
@@ -78,9 +79,14 @@ final class NodeStorage {
             preconditionFailure("the validated directories must include the metadata directory")
         }
         let handles = checked.directories.map(\.handle)
+        let hasJournals = configuration.settings.int("log.journal.bytes") > 0
+        let tailBytes = memory.tailBytes(directoryCount: configuration.logDirectories.count)
         for handle in handles {
+            let hasTails =
+                hasJournals && checked.replicaDirectories.contains { $0.handle === handle }
             do throws(FileError) {
-                try reserveSpace(in: handle, handles, world.fileSystem, log)
+                try reserveSpace(
+                    in: handle, handles, world.fileSystem, log, tailBytes: hasTails ? tailBytes : 0)
             } catch  where handle === metadataDirectory.handle {
                 throw StartError(LogDirectory.errorMessage(for: .file(error), at: handle.path))
             } catch {

@@ -55,6 +55,9 @@ public enum Invariant: String, CaseIterable, Sendable {
     case isrIsAsCommitted
     /// A record is durable on every ISR member at the moment the leader commits it.
     case committedIsDurable
+    /// A replica acknowledges a batch that it keeps in memory only if a synced segment or a live journal group has the
+    /// batch. Every acknowledged record therefore survives `kill -9`.
+    case acknowledgedIsInAFile
     /// All replicas are byte-identical below their high watermarks.
     case logsMatch
     /// The log start offset advances only past committed records, and only if retention allows it or if a client or the

@@ -156,6 +156,7 @@ public final class InvariantChecker {
 
     /// Checks that Apache Kafka could safely start on the disk of a node whose process has just ended.
     package func processEnded(on node: BrokerID, _ disk: SimulatedDisk, hasLostPower: Bool) {
+        disks.processEnded(on: node)
         if hasLostPower { onPowerLoss() }
         HandOverInvariants(disks: disks, violationLog: violationLog)
             .check(disk, of: node, hasLostPower: hasLostPower)
@@ -297,6 +298,7 @@ public final class InvariantChecker {
     }
 
     public func observe(_ status: LocalReplicaStatus, of incarnation: Incarnation) {
+        partitions.observeTail(status, on: incarnation.node)
         guard uncheckedTopics.isEmpty || !uncheckedTopics.contains(status.partition.topic) else {
             if status.isLeader { uncheckedLogEnds[status.partition] = status.logEndOffset }
             return

@@ -70,6 +70,11 @@ final class NodeDiskRegistry {
         add(node, disk, directoryID)
     }
 
+    /// Records that the node's process has ended, and has lost the batches that it kept in memory.
+    func processEnded(on node: BrokerID) {
+        for (key, log) in logs where key.node == node { log.setTail([]) }
+    }
+
     /// Returns whether the node is blocked on its disk, in which case it does not process incoming messages.
     func isHanging(_ node: BrokerID) -> Bool { disks[node]?.isHanging ?? false }
 
@@ -173,10 +178,11 @@ final class NodeDiskRegistry {
     /// Returns the view of the journal in the log directory that contains a log.
     private func journal(on disk: SimulatedDisk, for log: LogKey) -> OnDiskJournalView {
         let directory = PathName.parent(of: log.path)
+        let ignoresSyncs = nodesIgnoringFsync.contains(log.node)
         let key = LogKey(
-            node: log.node, directoryID: log.directoryID, path: directory, isDurable: true)
+            node: log.node, directoryID: log.directoryID, path: directory, isDurable: !ignoresSyncs)
         if let journal = journals[key] { return journal }
-        let journal = OnDiskJournalView(disk, directory)
+        let journal = OnDiskJournalView(disk, directory, ignoresSyncs: ignoresSyncs)
         journals[key] = journal
         return journal
     }
@@ -191,7 +197,7 @@ final class NodeDiskRegistry {
         if let log = logs[key] { return log }
         let log = OnDiskLogView(
             disk, path, key.isDurable ? .durable : .visible,
-            journal: key.isDurable ? journal(on: disk, for: key) : nil)
+            journal: journal(on: disk, for: key))
         logs[key] = log
         return log
     }

@@ -27,7 +27,11 @@ final class OnDiskJournalView {
     /// The batches of each log, in ascending order.
     private var batches: [LogKey: [Batch]] = [:]
 
-    init(_ disk: SimulatedDisk, _ directory: String) {
+    /// True if the disk ignores fsync, so that all written data counts as durable.
+    let ignoresSyncs: Bool
+
+    init(_ disk: SimulatedDisk, _ directory: String, ignoresSyncs: Bool) {
+        self.ignoresSyncs = ignoresSyncs
         self.disk = disk
         self.directory = directory
     }
@@ -48,13 +52,18 @@ final class OnDiskJournalView {
     }
 
     private func refresh() {
-        guard case .file(let file)? = disk.directory(at: directory)?.durable[JournalFile.name]
+        let found = disk.directory(at: directory)
+        guard
+            case .file(let file)? = (ignoresSyncs ? found?.entries : found?.durable)?[
+                JournalFile.name]
         else {
             (source, scanner, batches) = (nil, nil, [:])
             return
         }
-        guard source?.file !== file || source?.version != file.durableVersion else { return }
-        let content = file.durableContent
+        guard ignoresSyncs || source?.file !== file || source?.version != file.durableVersion else {
+            return
+        }
+        let content = ignoresSyncs ? file.content : file.durableContent
         let header = JournalFile.header(in: content.read(at: 0, count: JournalHeader.blockSize))
         if source?.file !== file || header?.salt != scanner?.header.salt {
             (scanner, batches) = (nil, [:])

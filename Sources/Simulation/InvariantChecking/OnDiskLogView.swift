@@ -8,7 +8,8 @@ internal import SimulatedIO
 /// cost of a check is proportional to what changed.
 final class OnDiskLogView {
     enum ContentView {
-        /// The content that the node's process would read.
+        /// The content that the node's process would read, including the batches that it keeps in memory. After the
+        /// process has ended, the journal has these batches.
         case visible
         /// The content that is guaranteed to survive a power loss.
         case durable
@@ -43,6 +44,8 @@ final class OnDiskLogView {
     private var segments: [SegmentFingerprints] = []
     /// The segments that `refresh` must parse again. Closed segments change too, for example in a journal replay.
     private var changedSegments: [SegmentFingerprints] = []
+    /// The batches that the running process kept in memory at the last observation, and the directory of their log.
+    private var tail: (directory: DiskDirectory?, batches: [OnDiskJournalView.Batch]) = (nil, [])
 
     /// Creates a view of one partition's log on a simulated disk.
     ///
@@ -64,8 +67,34 @@ final class OnDiskLogView {
     private(set) var start = Offset.zero
 
     /// The offset after the last complete batch.
-    var end: Offset {
+    var end: Offset { unwrittenBatches.last?.fingerprint.nextOffset ?? writtenEnd }
+
+    private var writtenEnd: Offset {
         segments.last { !$0.fingerprints.isEmpty }?.fingerprints.last?.nextOffset ?? .zero
+    }
+
+    /// The visible batches that follow the end of the segment files.
+    private var unwrittenBatches: [OnDiskJournalView.Batch] {
+        depth == .visible ? overlaid(in: .zero..<Offset(.max)) : []
+    }
+
+    /// Sets the batches that the log keeps in memory, and returns their fingerprints. Each piece has whole batches.
+    @discardableResult
+    func setTail(_ pieces: [SharedBytes]) -> [BatchFingerprint] {
+        tail = (pieces.isEmpty ? nil : disk.directory(at: path), [])
+        for piece in pieces {
+            var sequence = RecordBatchSequence(piece)
+            do throws(RecordBatchError) {
+                while let batch = try sequence.next() {
+                    tail.batches.append(
+                        OnDiskJournalView.Batch(
+                            groupPosition: 0, view: batch, fingerprint: BatchFingerprint(batch)))
+                }
+            } catch {
+                preconditionFailure("a tail must consist of valid batches: \(error)")
+            }
+        }
+        return tail.batches.map(\.fingerprint)
     }
 
     /// True if the last segment has bytes that cannot be parsed. These bytes may hide further batches.
@@ -77,13 +106,13 @@ final class OnDiskLogView {
     var compactedEnd: Offset {
         max(
             segments.last?.end ?? .zero,
-            journaled(in: .zero..<Offset(.max)).last?.fingerprint.nextOffset ?? .zero)
+            overlaid(in: .zero..<Offset(.max)).last?.fingerprint.nextOffset ?? .zero)
     }
 
     /// Returns the fingerprints of the batches that currently overlap `range`.
     func fingerprints(in range: Range<Offset>) -> [BatchFingerprint] {
         let inSegments = segmentFingerprints(in: range)
-        return Self.overlay(journaled(in: range).map(\.fingerprint), on: inSegments) {
+        return Self.overlay(overlaid(in: range).map(\.fingerprint), on: inSegments) {
             $0.baseOffset..<$0.nextOffset
         }
     }
@@ -91,33 +120,55 @@ final class OnDiskLogView {
     /// Returns the batches whose base offset is in `range`.
     func batches(in range: Range<Offset>) -> [RecordBatchView] {
         let inSegments = segmentBatches(in: range)
-        let replayed = journaled(in: range).map(\.view).filter { range.contains($0.baseOffset) }
+        let replayed = overlaid(in: range).map(\.view).filter { range.contains($0.baseOffset) }
         return Self.overlay(replayed, on: inSegments) {
             $0.baseOffset..<max($0.baseOffset, $0.nextOffset)
         }
     }
 
+    /// Returns the batches that overlap `range` and that belong to this view although its segment files may lack them.
+    private func overlaid(in range: Range<Offset>) -> [OnDiskJournalView.Batch] {
+        guard depth == .visible else { return replayed(in: range) }
+        let start = max(range.lowerBound, segments.last?.end ?? .zero)
+        guard start < range.upperBound else { return [] }
+        guard tail.directory != nil, tail.directory === directory else {
+            return replayed(in: start..<range.upperBound)
+        }
+        return tail.batches.filter {
+            $0.fingerprint.nextOffset > start && $0.fingerprint.baseOffset < range.upperBound
+        }
+    }
+
     /// Returns the journal's batches that overlap `range` and that a replay of the journal would write to this log.
-    private func journaled(in range: Range<Offset>) -> [OnDiskJournalView.Batch] {
-        guard let journal, !range.isEmpty,
-            case .file(let file)? = directory?.durable[PartitionLog.manifestName]
-        else { return [] }
+    private func replayed(in range: Range<Offset>) -> [OnDiskJournalView.Batch] {
+        guard let journal, !range.isEmpty else { return [] }
+        guard !journal.ignoresSyncs else {
+            guard case .file(let file)? = directory?.entries[PartitionLog.manifestName],
+                let head = Self.head(in: file.content)
+            else { return [] }
+            return journal.batches(ofLogWith: head, in: range)
+        }
+        guard case .file(let file)? = directory?.durable[PartitionLog.manifestName] else {
+            return []
+        }
         if manifest?.file !== file || manifest?.version != file.durableVersion {
-            manifest = (file, file.durableVersion, Self.durableHead(in: file))
+            // Replay also continues a log whose manifest was damaged, so that manifest's last valid head still counts.
+            let lastValid = manifest?.file === file ? manifest?.head : nil
+            manifest = (file, file.durableVersion, Self.head(in: file.durableContent) ?? lastValid)
         }
         guard let head = manifest?.head else { return [] }
         return journal.batches(ofLogWith: head, in: range)
     }
 
-    private static func durableHead(in file: DiskFile) -> ManifestHead? {
+    private static func head(in content: FileExtents) -> ManifestHead? {
         guard
             let block = ProtectedBlock.decode(
-                file.durableContent.read(at: 0, count: ProtectedBlock.size))
+                content.read(at: 0, count: ProtectedBlock.size))
         else { return nil }
         do throws(DecodeError) {
             return try ManifestHead(decoding: block.payload)
         } catch {
-            // Journal replay writes no entry to a log whose manifest head is invalid.
+            // The manifest's head is invalid.
             return nil
         }
     }
@@ -197,7 +248,9 @@ final class OnDiskLogView {
     /// Returns the total size of the segments whose base offset is at least `offset`.
     func byteCount(from offset: Offset) -> Int {
         refresh()
+        let unwritten = segments.last?.base ?? .zero >= offset ? unwrittenBatches : []
         return segments.filter { $0.base >= offset }.reduce(0) { $0 + $1.file.content.size }
+            + unwritten.reduce(0) { $0 + $1.view.sizeInBytes }
     }
 
     /// Returns the batches of all closed segments, each with its location on disk.

@@ -2,14 +2,14 @@ public import Bytes
 public import Model
 
 /// The state machine of one log directory's journal. It collects commits into groups, places the groups in the ring,
-/// and starts the rounds that release the groups (decision 0346).
+/// and releases the groups that no log needs any longer (decision 0346).
 ///
-/// A *commit* holds the entries that one event loop submits together. A *group* holds the commits of one sync. A
-/// *round* flushes the segments of all logs that have entries, after which the journal can reuse the groups' space.
+/// A *commit* holds the entries that one event loop submits together. A *group* holds the commits of one sync. The
+/// directory's `WriteBackQueue` *retains* the groups whose batches are not synced in their segments yet.
 ///
 /// One write, with its sync, is in flight at a time. Commits complete in the order in which they were submitted.
 ///
-///     header.firstLive ≤ the end of a round ≤ syncedEnd ≤ the end of the write in flight ≤ firstLive + capacity
+///     header.firstLive ≤ retainedPosition ≤ syncedEnd ≤ the end of the write in flight ≤ firstLive + capacity
 public struct JournalState: Sendable {
     /// The size in bytes from which a log syncs its segment instead of using the journal. For such a large commit,
     /// writing the batches twice costs more than the journal saves.
@@ -17,10 +17,9 @@ public struct JournalState: Sendable {
     /// The number of bytes by which the file grows during the first pass over the ring. Commits wait for each step, and
     /// its sync also commits the file system's own journal.
     static let growthBytes = 1 << 20
-    /// The age of the oldest live group at which a round starts.
-    public static let roundInterval = Duration.seconds(30)
-    /// The delay before the next round if a round has released nothing, because the disk was full.
-    static let roundRetryBackoff = Duration.seconds(1)
+    /// The shortest interval between two headers that release groups, unless half of the ring is in use. It is also the
+    /// delay after such a header has found no space.
+    static let releaseInterval = Duration.seconds(1)
     /// A sync that takes this long indicates that the disk limits its writes per second.
     static let slowSync = Duration.milliseconds(10)
     /// The shortest interval between two syncs during the `spacingDuration` after a slow sync (docs/design/storage.md).
@@ -29,7 +28,7 @@ public struct JournalState: Sendable {
 
     /// The writes that precede one sync of the journal's file.
     public struct Write: Hashable, Sendable {
-        /// The new header, if a round has finished or the previous write has extended the file.
+        /// The new header, if the write releases groups or the previous write has extended the file.
         public var header: JournalHeader?
         /// The byte range by which the file must first be extended with unused sectors. It is usually empty.
         public var growth: Range<Int> = 0..<0
@@ -46,22 +45,8 @@ public struct JournalState: Sendable {
         case complete(count: Int, isDurable: Bool)
         /// Call `wake` at this time.
         case wake(at: Instant)
-        /// Flush every log that has submitted a commit, and then call `roundFinished`.
-        case flushLogs
         /// The request of `drain` has finished. If `isEmpty` is true, the journal has no live group.
         case drained(isEmpty: Bool)
-    }
-
-    /// The progress of a round: `idle` → `flushing` → `flushed` → `releasing` → `idle`. A round that fails on a full
-    /// disk returns to `idle`.
-    private enum Round: Hashable {
-        case idle
-        /// The logs are being flushed. Each `end` is the position up to which the round releases groups.
-        case flushing(end: Int)
-        /// The next write carries the new header.
-        case flushed(end: Int)
-        /// The write in flight carries the new header.
-        case releasing(end: Int)
     }
 
     private struct WriteInFlight {
@@ -71,6 +56,8 @@ public struct JournalState: Sendable {
         let end: Int
         /// The number of bytes by which the write extends the file.
         let growth: Int
+        /// The position of the first live group after the write.
+        let firstLive: Int
     }
 
     /// The header that is on disk. After the file has grown, `initializedBytes` exceeds the value on disk until the
@@ -90,10 +77,10 @@ public struct JournalState: Sendable {
     private var inFlight: WriteInFlight?
     private var earliestWrite = Instant.zero
     private var spacedUntil = Instant.zero
-    private var round = Round.idle
-    /// The time at which the next round starts, or nil if no group needs another round.
-    private var roundDue: Instant?
-    private var earliestRound = Instant.zero
+    /// The position of the oldest group that a log needs, or nil if no log needs a group.
+    private var retainedPosition: Int?
+    /// The earliest times for the next release, while less than half of the ring is in use and otherwise.
+    private var earliestRelease = (relaxed: Instant.zero, urgent: Instant.zero)
     /// The times of the `wake` effects that are pending.
     private var wakeTimes: [Instant] = []
     private var isDraining = false
@@ -117,11 +104,8 @@ public struct JournalState: Sendable {
     /// The bytes of the ring that synced groups occupy until they are released.
     public var liveBytes: Int { syncedEnd - header.firstLive }
 
-    /// The pace at which the logs must be flushed so that the ring does not fill.
-    public var pace: FlushPace {
-        if isDraining || usedBytes >= header.capacity / 4 * 3 { return .immediate }
-        return usedBytes >= header.capacity / 8 * 5 ? .prompt : .relaxed
-    }
+    /// The fraction of the ring that the live groups and the pending commits use.
+    public var usedFraction: Double { Double(usedBytes) / Double(header.capacity) }
 
     /// Returns true if `submit` accepts a commit of `count` bytes.
     func canAcceptCommit(ofSize count: Int) -> Bool {
@@ -135,7 +119,7 @@ public struct JournalState: Sendable {
     // MARK: Events
 
     /// Queues a commit, which consists of encoded entries. Returns nil if the journal is full. The logs must then
-    /// sync their segments, so that no producer waits for space in the journal.
+    /// sync their segments, so that no producer waits for space in the journal. Call `retainGroups` first.
     public mutating func submit(_ commit: SharedBytes, now: Instant) -> [Effect]? {
         precondition(!commit.isEmpty, "a commit must have an entry")
         guard canAcceptCommit(ofSize: commit.count) else { return nil }
@@ -148,11 +132,10 @@ public struct JournalState: Sendable {
         guard let write = inFlight else { return [] }
         (inFlight, syncedEnd, isHeaderDue) = (nil, write.end, write.growth > 0)
         header.initializedBytes += write.growth
-        if case .releasing(let end) = round { (header.firstLive, round) = (end, .idle) }
+        header.firstLive = write.firstLive
         if now - write.began >= Self.slowSync { spacedUntil = now + Self.spacingDuration }
         if now < spacedUntil { earliestWrite = write.began + Self.syncSpacing }
         guard write.commitCount > 0 else { return advance(now) }
-        roundDue = roundDue ?? now + Self.roundInterval
         return advance(now, after: [.complete(count: write.commitCount, isDurable: true)])
     }
 
@@ -163,30 +146,30 @@ public struct JournalState: Sendable {
         var effects =
             write.commitCount > 0
             ? [Effect.complete(count: write.commitCount, isDurable: false)] : []
-        if case .releasing = round { effects += roundFailed(now) }
+        if write.firstLive > header.firstLive {
+            if isDraining { effects += close() }
+            earliestRelease.urgent = earliestRelease.relaxed
+        }
         return advance(now, after: effects)
     }
 
-    /// Handles the end of a `flushLogs` effect.
-    ///
-    /// - Parameter isFlushed: False if a log could not be flushed. The round then releases nothing.
-    public mutating func roundFinished(isFlushed: Bool, now: Instant) -> [Effect] {
-        guard case .flushing(let end) = round else { return [] }
-        guard isFlushed else { return advance(now, after: roundFailed(now)) }
-        round = .flushed(end: end)
+    /// Retains all future groups until `releaseGroups` permits their release. Returns the position of these groups.
+    public mutating func retainGroups() -> Int {
+        retainedPosition = retainedPosition ?? syncedEnd
+        return syncedEnd
+    }
+
+    /// Permits the release of the groups below `position`, which `retainGroups` has returned. A nil position permits
+    /// the release of all groups.
+    public mutating func releaseGroups(below position: Int?, now: Instant) -> [Effect] {
+        retainedPosition = position
         return advance(now)
     }
 
-    /// Starts a round without the usual delay, if the journal has live groups.
-    public mutating func requestRound(now: Instant) -> [Effect] {
-        roundDue = roundDue.map { min($0, now) }
-        return advance(now)
-    }
-
-    /// Rejects further commits, and releases all groups as fast as possible. Ends with one `drained` effect.
+    /// Rejects further commits, and releases each group as soon as no log needs it. Ends with one `drained` effect.
     public mutating func drain(now: Instant) -> [Effect] {
         guard !isClosed else { return [.drained(isEmpty: false)] }
-        (isDraining, earliestRound) = (true, .zero)
+        (isDraining, earliestRelease.urgent) = (true, .zero)
         return advance(now)
     }
 
@@ -200,21 +183,20 @@ public struct JournalState: Sendable {
     public mutating func close() -> [Effect] {
         guard !isClosed else { return [] }
         let count = waiting.count + (inFlight?.commitCount ?? 0)
-        (isClosed, inFlight, waiting, reservedBytes, round) = (true, nil, [], 0, .idle)
+        (isClosed, inFlight, waiting, reservedBytes) = (true, nil, [], 0)
         return (count > 0 ? [.complete(count: count, isDurable: false)] : [])
             + (isDraining ? [.drained(isEmpty: false)] : [])
     }
 
     // MARK: Decisions
 
-    /// Starts the write and the round that are due, and appends their effects to the `earlier` effects of this event.
+    /// Starts the write that is due, and appends its effects to the `earlier` effects of this event.
     private mutating func advance(_ now: Instant, after earlier: consuming [Effect] = [])
         -> [Effect]
     {
         var effects = earlier
         guard !isClosed else { return effects }
         startWriteIfDue(now, &effects)
-        startRoundIfDue(now, &effects)
         if isDraining, usedBytes == 0, inFlight == nil {
             isClosed = true
             effects.append(.drained(isEmpty: true))
@@ -225,10 +207,10 @@ public struct JournalState: Sendable {
     private mutating func startWriteIfDue(_ now: Instant, _ effects: inout [Effect]) {
         guard inFlight == nil else { return }
         var write = Write(position: syncedEnd)
-        if case .flushed(let end) = round {
+        if isReleaseDue(now, &effects) {
             write.header = header
-            write.header?.firstLive = end
-            round = .releasing(end: end)
+            write.header?.firstLive = retainedPosition ?? syncedEnd
+            earliestRelease.relaxed = now + Self.releaseInterval
         } else if isHeaderDue {
             write.header = header
         } else if waiting.isEmpty {
@@ -248,7 +230,8 @@ public struct JournalState: Sendable {
             write.growth = fileSize..<min(header.fileSizeMax, grown)
         }
         inFlight = WriteInFlight(
-            began: now, commitCount: write.commits.count, end: end, growth: write.growth.count)
+            began: now, commitCount: write.commits.count, end: end, growth: write.growth.count,
+            firstLive: (write.header ?? header).firstLive)
         effects.append(.write(write))
     }
 
@@ -265,20 +248,13 @@ public struct JournalState: Sendable {
         return Array(waiting[..<count])
     }
 
-    private mutating func startRoundIfDue(_ now: Instant, _ effects: inout [Effect]) {
-        guard round == .idle, let due = roundDue else { return }
+    /// Returns true if the next write must release groups. Requests a timer if their release has to wait.
+    private mutating func isReleaseDue(_ now: Instant, _ effects: inout [Effect]) -> Bool {
+        guard retainedPosition ?? syncedEnd > header.firstLive else { return false }
         let isUrgent = isDraining || usedBytes >= header.capacity / 2
-        let start = max(earliestRound, isUrgent ? now : due)
-        guard start <= now else { return requestWake(at: start, &effects) }
-        (round, roundDue) = (.flushing(end: syncedEnd), nil)
-        effects.append(.flushLogs)
-    }
-
-    private mutating func roundFailed(_ now: Instant) -> [Effect] {
-        guard !isDraining else { return close() }
-        earliestRound = now + Self.roundRetryBackoff
-        (round, roundDue) = (.idle, earliestRound)
-        return []
+        let start = isUrgent ? earliestRelease.urgent : earliestRelease.relaxed
+        if start > now { requestWake(at: start, &effects) }
+        return start <= now
     }
 
     private mutating func requestWake(at time: Instant, _ effects: inout [Effect]) {

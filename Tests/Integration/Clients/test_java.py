@@ -78,6 +78,7 @@ class Java(Programs, unittest.TestCase):
         }
         self.run_java("Codecs", self.cluster.bootstrap, *kept)
         data = os.path.join(self.cluster.nodes[1].directory, "data")
+        self.cluster.nodes[1].wait_for_write_back()
         seen = oracle("segments", *(glob.glob(f"{data}/{topic}-0/*.log")[0] for topic in kept))
         for line, codec in zip(seen, kept.values()):
             codecs = {"producer": "gzip,lz4,none,snappy,zstd", "uncompressed": "none"}.get(codec, codec)

@@ -381,6 +381,7 @@ class LostMajority(QuorumTest):
             self.serve(broker)
             self.wait_for_isr("orders", 2)
         self.assert_records_are_served()
+        first.wait_for_write_back()
         dump = run("dump-log", "--files", os.path.join(data(first), "orders-0", "0" * 20 + ".log")).stdout
         producer_id, epoch = re.findall(r"producerId: (\d+).*partitionLeaderEpoch: (\d+)", dump)[-1]
         self.assertGreaterEqual(int(producer_id), 1_000_000_000)

@@ -37,6 +37,7 @@ class SingleNode(MissingSegmentsCase):
     def kill_with_a_record_only_in_the_journal(self):
         """Writes the records 0 to 2, kills the node, and removes the last record from its segment."""
         write(self.bootstrap, "orders", range(2))
+        self.node.wait_for_write_back()
         (segment,) = segments(self.node)
         size = os.path.getsize(segment)
         write(self.bootstrap, "orders", [2])

@@ -27,6 +27,7 @@ class Placement(Directories):
         load = self.load("orders", 7)
         load.wait_acknowledged(70)
         load.stop()
+        self.node.wait_for_write_back()
         found = self.log_dirs(1)
         self.assertEqual({place for place in found}, {(1, "a"), (1, "b"), (1, "c")})
         counts = [len(replicas) for error, replicas in found.values() if error is None]

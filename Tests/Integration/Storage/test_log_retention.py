@@ -307,6 +307,7 @@ class LogRetention(unittest.TestCase):
                 self.assertEqual([value for _, _, value in self.read(topic)], values)
                 log = self.replica_file(1, topic, "0" * 20 + ".log")
                 self.wait_for(lambda: os.path.exists(log) and os.path.getsize(log) > 1000)
+                self.cluster.nodes[1].wait_for_write_back()
                 sizes.append(os.path.getsize(log))
             self.assertLess(sizes[1], sizes[0] * 0.95, f"{codec}: {sizes}")
 

@@ -292,17 +292,29 @@ class JournalPowerLoss(unittest.TestCase):
     def test_journaled_records_survive_power_loss_on_xfs(self):
         self.assert_survives_power_losses("xfs")
 
+    def test_records_that_are_only_in_memory_and_in_the_journal_survive_kill_9(self):
+        load = self.begin()
+        for _ in range(3):
+            self.wait_for_journaled_commits(load)
+            self.node.kill()
+            self.restart()
+        load.stop()
+        self.assertEqual(load.failed, [])
+        check(self.cluster.bootstrap, [load])
+        self.assertRegex(self.node.tail(1_000_000), r"journalReplayed .*restoredLogs=[1-9]")
+        self.assertNotRegex(self.node.tail(1_000_000), r"journalIncomplete|logCorrupt")
+
     def test_replay_journal_restores_the_segments_that_kafka_would_read(self):
         load = self.begin()
         self.wait_for_journaled_commits(load)
         self.node.kill()
-        self.assertEqual(self.journal_findings(), [], "a killed node has all records in its segments")
+        self.assertEqual(self.journal_findings(), ["error"], "a killed node has records only in its journal")
         self.restart()
-        self.wait_for_journaled_commits(load)
-        load.stop()
         refused = run("storage", "replay-journal", "-c", self.node.config, check=False)
         self.assertEqual(refused.returncode, 1)
         self.assertIn("in use by a running node", refused.stderr)
+        self.wait_for_journaled_commits(load)
+        load.stop()
         self.lose_power()
         self.assertEqual(self.journal_findings(), ["error"])
         replayed = run("storage", "replay-journal", "-c", self.node.config)
@@ -320,7 +332,7 @@ class JournalPowerLoss(unittest.TestCase):
         load = self.begin()
         self.wait_for_journaled_commits(load)
         load.stop()
-        # These records need more than the quarter of the reserve that every startup on a full disk releases.
+        # The node keeps these records in memory, so the replay needs disk space for them.
         self.cluster.create_topic("large", 8)
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
         for _ in range(30):
@@ -328,14 +340,14 @@ class JournalPowerLoss(unittest.TestCase):
                 producer.produce("large", bytes(50_000), partition=partition)
             self.assertEqual(producer.flush(30), 0)
 
-        def sizes():
-            return [os.path.getsize(f"{self.disk.directory}/large-{n}/{0:020}.log") for n in range(8)]
+        def record_counts():
+            return [os.path.getsize(f"{self.disk.directory}/large-{n}/{0:020}.log") // 50_000 for n in range(8)]
 
-        acknowledged = sizes()
         self.lose_power()
+        self.assertLess(sum(record_counts()), 8 * 30)
         self.disk.fill()
         self.restart()
-        self.assertEqual(sizes(), acknowledged)
+        self.assertEqual(record_counts(), [30] * 8)
         self.assertNotRegex(self.node.tail(1_000_000), r"journalIncomplete|logCorrupt")
         self.disk.free_space()
         check(self.cluster.bootstrap, [load])

@@ -366,6 +366,7 @@ class Command(SetAsideCase):
         [node] = self.begin(1)
         self.create("orders", "1")
         write(self.bootstrap, "orders", range(5), 1000)
+        node.wait_for_write_back()
         path, position = batches(node, "orders")[3]
         entry = self.stray_entry(node)
         other = Cluster(1, port_base=PORT_BASE + 10)

@@ -277,6 +277,7 @@ class ThreeBrokers(UndeleteTestCase):
         self.wait_for_isr(topic, [1, 2, 3])
         contents = set()
         for node in self.nodes:
+            self.nodes[node].wait_for_write_back()
             with open(os.path.join(self.nodes[node].directory, "data", f"{topic}-0", "0" * 20 + ".log"), "rb") as file:
                 contents.add(file.read())
             self.assertNotIn("truncatedBelowHighWatermark", self.log(node))

@@ -184,6 +184,7 @@ class Status(OneBrokerTestCase):
         self.cluster.create_tiered_topic("orders")
         self.cluster.create_topic("plain")
         size = sum(map(os.path.getsize, objects_in(self.bucket, "orders", "log")))
+        self.node.wait_for_write_back()
         local = os.path.getsize(os.path.join(self.node.properties["log.dirs"], "orders-0", f"{78:020}.log"))
         status = self.cluster.remote_log("orders")
         self.assertEqual(
@@ -253,6 +254,7 @@ class Status(OneBrokerTestCase):
 
     def test_dump_log_decodes_the_metadata_of_remote_segments(self):
         self.cluster.create_tiered_topic("dumped", 30)
+        self.node.wait_for_write_back()
         files = glob.glob(os.path.join(self.node.properties["log.dirs"], "__remote_log_metadata-*", "*.log"))
         output = run("dump-log", "--remote-log-metadata-decoder", "--files", ",".join(files)).stdout
         added, finished = (json.loads(text) for text in re.findall(r'payload: (.*"dumped".*)', output))

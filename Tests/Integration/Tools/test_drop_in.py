@@ -306,6 +306,7 @@ class OnACluster(unittest.TestCase):
         found = [record for record in map(json.loads, printed.splitlines()) if record["key"]["data"]["group"] == topic]
         self.assertEqual(found[0]["key"], {"type": 1, "data": {"group": topic, "topic": topic, "partition": 0}})
         self.assertEqual(found[0]["value"]["data"]["offset"], 3)
+        self.cluster.nodes[1].wait_for_write_back()
         files = glob.glob(os.path.join(self.cluster.directory, "node-1", "data", "__consumer_offsets-*", "*.log"))
         dumped = run("dump-log", "--offsets-decoder", "--files", ",".join(files)).stdout
         self.assertIn(

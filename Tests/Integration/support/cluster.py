@@ -159,6 +159,17 @@ class Node:
         with urllib.request.urlopen(url, timeout=5) as response:
             return response.read().decode()
 
+    def wait_for_write_back(self, timeout=60):
+        """Waits until the segment files have all acknowledged records. Until then, small batches are in the journal."""
+        deadline = time.monotonic() + timeout
+        while any(
+            line.startswith("martlet_journal_live_bytes") and float(line.split()[-1])
+            for line in self.metrics().splitlines()
+        ):
+            if time.monotonic() > deadline:
+                raise NodeFailed(f"the journal of node {self.number} is not empty after {timeout} s\n{self.tail()}")
+            time.sleep(0.05)
+
 
 class Cluster:
     """A cluster of nodes 1 to n, in combined mode by default.

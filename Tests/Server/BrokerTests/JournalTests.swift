@@ -13,129 +13,6 @@ import Testing
 @testable import RequestDispatch
 @testable import ServerCore
 
-/// A broker with one journaled log directory on an in-memory disk. Each log starts with one synced record.
-private struct JournaledBroker {
-    static let topicID = TopicID(UUID(high: 3, low: 4))
-
-    let loop = VirtualLoop()
-    let disk: MemoryFileSystem
-    let handle: LogDirectoryHandle
-    let journalFlusher: VirtualFlusher
-    let shard: Shard
-    let scheduler: LogMaintenanceScheduler
-    private(set) var partitions: [Partition] = []
-
-    var partition: Partition { partitions[0] }
-    var log: PartitionLog { partition.log }
-
-    init(logs: Int32 = 1, _ settings: [String] = []) throws {
-        let node = try Node(
-            on: loop, ["replica.high.watermark.checkpoint.interval.ms=3600000"] + settings)
-        disk = try #require(node.world.fileSystem as? MemoryFileSystem)
-        for path in ["/data", "/other"] { try disk.createDirectory(path, withParents: true) }
-        disk.write([], to: "/data/\(MetaProperties.fileName)")
-        try disk.syncDirectory("/")
-        journalFlusher = VirtualFlusher(loop, disk)
-        handle = LogDirectoryHandle(
-            id: DirectoryID(UUID(high: 1, low: 2)), path: "/data",
-            flusher: VirtualFlusher(loop, disk),
-            background: VirtualFlusher(loop, disk),
-            journal: Journal(in: "/data", flusher: journalFlusher, on: disk))
-        try handle.openJournal(node)
-        shard = Shard(
-            index: 0, loop: loop, node: node, storage: BrokerStorage(directories: [handle]))
-        shard.connect(to: ShardGroup([shard]))
-        scheduler = LogMaintenanceScheduler(
-            node: node, shards: [LoopBound(shard.replicaManager.maintenance, on: loop)],
-            directories: [
-                LockedLogDirectory(directory: try LogDirectory("/data", on: disk), handle: handle)
-            ])
-        scheduler.start()
-        for index in 0..<logs { partitions.append(try addLog(index, id: UInt64(index))) }
-    }
-
-    func addLog(_ index: Int32, id: UInt64) throws -> Partition {
-        let (key, name) = (PartitionKey(Self.topicID, index), TopicPartition("orders", index))
-        let log = try PartitionLog.open(
-            name, topicID: key.topicID, in: handle.path(of: name),
-            newID: LogIdentity(UUID(high: 9, low: id)),
-            on: disk, now: 0)
-        try VirtualReplica.append(0, to: log)
-        try log.flush()
-        shard.replicaManager.placement.adopt(
-            LoadedLog(key: key, log: log, directory: handle, highWatermark: 0))
-        return try #require(shard.replicaManager.partitions[key])
-    }
-
-    /// Appends a batch with one record to each of `partitions`, and runs their commits.
-    func write(_ value: String = "value", to partitions: [Partition]? = nil) throws {
-        for partition in partitions ?? self.partitions {
-            try append(value, to: partition.log)
-            partition.syncIfNeeded()
-        }
-        loop.run(.zero)
-    }
-
-    func append(_ value: String, to log: PartitionLog) throws {
-        var builder = RecordBatchBuilder(RecordBatchBuilder.Options())
-        builder.append(
-            timestamp: Timestamp(log.logEndOffset.rawValue), key: nil,
-            value: SharedBytes(utf8: value))
-        var batch = try RecordBatchView(try builder.finish())
-        _ = try log.append(&batch, epoch: 0, now: 0)
-    }
-
-    /// Returns the number of file and directory syncs during `body`.
-    func syncs(during body: () throws -> Void) rethrows -> Int {
-        let before = disk.syncs + disk.directorySyncs
-        try body()
-        return disk.syncs + disk.directorySyncs - before
-    }
-
-    /// Lets a round release all groups.
-    func runRound() {
-        handle.journal?.requestRound(on: loop)
-        loop.run(.seconds(1))
-    }
-
-    /// Replays the journal and opens the log at `path`, as a startup does.
-    func recover(_ path: String = "/data/orders-0", recoveryPoint: Offset = .zero) throws -> (
-        log: PartitionLog, journal: JournalRecovery
-    ) {
-        let journal = try JournalRecovery(of: "/data", among: ["/data", "/other"], on: disk)
-        var history = LogCheckpointState(recoveryPoint: recoveryPoint)
-        journal.addEvidence(aboutLogAt: path, to: &history)
-        let name = TopicPartition("orders", 0)
-        return (
-            try PartitionLog.open(name, topicID: nil, in: path, history: history, on: disk, now: 0),
-            journal
-        )
-    }
-
-    /// Returns the record values of the log at `path`, without the first record, which has no value.
-    func values(in path: String = "/data/orders-0") throws -> [String] {
-        var values: [String] = []
-        var batches: [RecordBatchView] = []
-        try ReadOnlyLog(in: path, on: disk).forEachBatch { batch in
-            batches.append(batch)
-            return true
-        }
-        for batch in batches {
-            var records = try batch.records()
-            while let record = try records.next() {
-                values += record.value?.utf8.map { [$0] } ?? []
-            }
-        }
-        return values
-    }
-
-    /// Simulates a power loss that removes all unsynced bytes of the first segment of the first log.
-    func losePower(keepingBytes size: Int64) throws {
-        disk.crash(keepEverything: true)
-        try disk.open("/data/orders-0/00000000000000000000.log", .readWrite).truncate(to: size)
-    }
-}
-
 @Suite("The journal of a log directory")
 struct JournalTests {
     // MARK: Commits
@@ -168,7 +45,7 @@ struct JournalTests {
     }
 
     @Test
-    func `commits sync their segments while the journal is full, and return to it after a round`()
+    func `commits sync their segments while the journal is full, and return to it afterwards`()
         throws
     {
         let broker = try JournaledBroker(["log.journal.bytes=65536"])
@@ -201,7 +78,7 @@ struct JournalTests {
         broker.disk.fault = { operation, path in
             operation == "sync" && path.hasSuffix(suffix) ? .failed : nil
         }
-        broker.runRound()
+        broker.runWriteBack()
         #expect(broker.handle.isOffline && broker.handle.journal?.liveBytes == 4_096)
     }
 
@@ -231,7 +108,7 @@ struct JournalTests {
     ) throws {
         let broker = try JournaledBroker(["log.journal.bytes=\(1 << 20)"])
         try broker.write()
-        broker.runRound()
+        broker.runWriteBack()
         try broker.write()
         let file = try broker.disk.open("/data/\(JournalFile.name)", .readWrite)
         if let corruptByte { try file.write([[0xFF]], at: Int64(corruptByte)) }
@@ -243,7 +120,7 @@ struct JournalTests {
         #expect(journal.isReplayed && journal.unsyncedPaths.isEmpty)
     }
 
-    // MARK: Rounds and checkpoints
+    // MARK: Write-back and checkpoints
 
     @Test func `a checkpoint of many logs runs in small batches with pauses`() throws {
         let broker = try JournaledBroker(logs: 40)
@@ -251,15 +128,15 @@ struct JournalTests {
         broker.shard.replicaManager.maintenance.begin(.checkpoints)
         var counts: [Int] = []
         for _ in 0..<3 {
-            broker.loop.run(.milliseconds(counts.isEmpty ? 50 : 100))
+            broker.loop.run(.milliseconds(counts.isEmpty ? 40 : 80))
             counts.append(broker.partitions.count { $0.log.recoveryPoint == 2 })
         }
-        #expect(counts == [16, 32, 40])
+        #expect(counts == [4, 8, 12])
     }
 
     @Test func `the periodic checkpoint releases the journal without syncing a log twice`() throws {
         let broker = try JournaledBroker()
-        broker.loop.run(.seconds(59))
+        broker.loop.run(.milliseconds(59_500))
         try broker.write()
         let segmentSyncs = Mutex(0)
         broker.disk.fault = { operation, path in
@@ -271,14 +148,14 @@ struct JournalTests {
         #expect(broker.handle.journal?.liveBytes == 0 && count == 1)
     }
 
-    @Test func `a round syncs a log that was renamed after its commit`() throws {
+    @Test func `the write-back syncs a log that was renamed after its commit`() throws {
         let broker = try JournaledBroker()
         try broker.write("first")
         try broker.log.roll(now: 0)
         try broker.write("second")
         let path = try #require(try broker.log.renameForDeletion(UUID(high: 1, low: 1)))
         try broker.disk.syncDirectory("/data")
-        broker.runRound()
+        broker.runWriteBack()
         #expect(broker.handle.journal?.liveBytes == 0 && !broker.disk.exists("/data/orders-0"))
         broker.disk.crash()
         #expect(try broker.values(in: path) == ["first", "second"])
@@ -317,8 +194,7 @@ struct JournalTests {
         let broker = try JournaledBroker()
         for value in ["kept", "removed", "also removed"] { try broker.write(value) }
         try broker.log.truncate(to: 2, now: 0)
-        let flushed = broker.log.journalMark
-        #expect(broker.log.isSynced(upTo: flushed))
+        #expect(!broker.log.hasUnsyncedCommits)
         for value in ["new", "newer"] { try broker.write(value) }
         broker.disk.crash()
         #expect(try broker.recover().log.health.isWhole)
@@ -394,6 +270,7 @@ struct JournalTests {
         let broker = try JournaledBroker()
         let size = broker.log.size
         for value in ["first", "second"] { try broker.write(value) }
+        try broker.log.writeTail()
         try broker.losePower(keepingBytes: isLost ? size : broker.log.size)
         try broker.disk.remove("/data/orders-0/\(PartitionLog.manifestName)")
         let (log, journal) = try broker.recover()

@@ -52,9 +52,9 @@ struct SlownessTests {
         fixture.finish()
     }
 
-    /// The argument is the simulated thread to stall. Threads 1 and 4 sync the segments of the broker's two log
-    /// directories, and threads 3 and 6 sync their journals.
-    @Test(arguments: [1, 3, 4, 6])
+    /// The argument is the simulated thread to stall. Threads 1 and 5 sync the segments of the broker's two log
+    /// directories, and threads 3 and 7 sync their journals.
+    @Test(arguments: [1, 3, 5, 7])
     func `a stall in one of several log directories delays writes only until it is detected`(
         thread: Int
     ) {

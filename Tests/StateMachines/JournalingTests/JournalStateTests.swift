@@ -9,13 +9,16 @@ struct JournalStateTests {
     private static let commit = JournalEntry.sample().encoded
     private let start = Instant.zero + .seconds(100)
 
-    /// Returns the state of an empty journal. Unless `isNew` is true, its file already has its full size.
+    /// Returns the state of an empty journal. Unless `isNew` is true, its file already has its full size. The
+    /// journal retains its groups until the test releases them.
     private func makeState(capacity: Int = JournalHeader.capacityMin, isNew: Bool = false)
         -> JournalState
     {
         var header = JournalHeader(salt: 77, capacity: capacity)
         header.initializedBytes = isNew ? 0 : capacity
-        return JournalState(header: header, memoryBytes: 16 << 20)
+        var state = JournalState(header: header, memoryBytes: 16 << 20)
+        _ = state.retainGroups()
+        return state
     }
 
     private func write(in effects: [JournalState.Effect]?) -> JournalState.Write? {
@@ -35,12 +38,13 @@ struct JournalStateTests {
     @Test func `the file grows in steps and only during the first pass over the ring`() {
         var state = makeState(capacity: 9 << 20, isNew: true)
         var growths: [Range<Int>] = []
-        for _ in 0..<3_000 {
+        for index in 0..<3_000 {
             growths += write(in: state.submit(Self.commit, now: start)).map { [$0.growth] } ?? []
             let effects = state.writeSynced(now: start)
             if write(in: effects) != nil { _ = state.writeSynced(now: start) }
-            guard effects.contains(.flushLogs) else { continue }
-            _ = state.roundFinished(isFlushed: true, now: start)
+            guard index.isMultiple(of: 100) else { continue }
+            let position = state.retainGroups()
+            _ = state.releaseGroups(below: position, now: start)
             _ = state.writeSynced(now: start)
         }
         let ends = growths.filter { !$0.isEmpty }.map { $0.upperBound - JournalHeader.blockSize }
@@ -79,32 +83,55 @@ struct JournalStateTests {
         #expect(delays == [false, true, false])
     }
 
-    @Test func `a round starts after the interval and releases groups with a synced header`() {
+    @Test func `the journal releases the groups below the retained position with a synced header`()
+    {
         var state = makeState()
         _ = state.submit(Self.commit, now: start)
-        let due = start + JournalState.roundInterval
-        #expect(state.writeSynced(now: start).last == .wake(at: due))
-        #expect(state.wake(at: due, now: due) == [.flushLogs])
-        _ = state.submit(Self.commit, now: due)
-        _ = state.writeSynced(now: due)
+        #expect(state.writeSynced(now: start) == [.complete(count: 1, isDurable: true)])
+        let position = state.retainGroups()
+        _ = state.submit(Self.commit, now: start)
+        _ = state.writeSynced(now: start)
         #expect(
-            write(in: state.roundFinished(isFlushed: true, now: due))?.header?.firstLive == 4_096)
+            write(in: state.releaseGroups(below: position, now: start))?.header?.firstLive == 4_096)
         let liveBeforeSync = state.liveBytes
-        _ = state.writeSynced(now: due)
+        _ = state.writeSynced(now: start)
         #expect([liveBeforeSync, state.liveBytes] == [8_192, 4_096])
     }
 
-    @Test func `a full ring rejects commits and raises the pace of its round`() {
+    @Test(arguments: [1, 8])
+    func `the journal releases groups once per second, unless half of the ring is in use`(
+        groups: Int
+    ) {
         var state = makeState()
-        var paces: [FlushPace] = []
+        var effects: [JournalState.Effect] = []
+        for count in [1, groups] {
+            _ = state.retainGroups()
+            for _ in 0..<count {
+                _ = state.submit(Self.commit, now: start)
+                _ = state.writeSynced(now: start)
+            }
+            effects = state.releaseGroups(below: nil, now: start)
+            _ = state.writeSynced(now: start)
+        }
+        let isDelayed = effects == [.wake(at: start + JournalState.releaseInterval)]
+        #expect(isDelayed == (groups == 1) && state.liveBytes == (isDelayed ? 4_096 : 0))
+    }
+
+    @Test func `a group that is synced after the flush of its logs is released too`() {
+        var state = makeState()
+        _ = state.submit(Self.commit, now: start)
+        #expect(state.releaseGroups(below: nil, now: start).isEmpty)
+        #expect(write(in: state.writeSynced(now: start))?.header?.firstLive == 4_096)
+    }
+
+    @Test func `a full ring rejects commits`() {
+        var state = makeState()
+        var fractions: [Double] = []
         while state.submit(Self.commit, now: start) != nil {
             _ = state.writeSynced(now: start)
-            paces.append(state.pace)
+            fractions.append(state.usedFraction)
         }
-        let counts = [FlushPace.relaxed, .prompt, .immediate].map { pace in
-            paces.count { $0 == pace }
-        }
-        #expect(counts == [9, 2, 5])
+        #expect(fractions == (1...16).map { Double($0) / 16 })
         #expect(!state.canAcceptCommit(ofSize: 1))
     }
 
@@ -125,24 +152,6 @@ struct JournalStateTests {
         _ = state.drain(now: start)
         #expect(state.close() == [.complete(count: 2, isDurable: false), .drained(isEmpty: false)])
         #expect(state.writeSynced(now: start).isEmpty)
-    }
-
-    @Test func `a relaxed pass over any number of logs pauses for a limited time`() {
-        for (logs, loops) in [(6, 1), (1_000, 2), (10_000, 2), (200_000, 64)] {
-            let (pace, share) = (FlushPace.relaxed, max(1, logs / loops))
-            let pause = pace.pause(after: .zero, logCount: share, loopCount: loops, now: .zero)
-            let total = pause * (share / pace.batchSize(loopCount: loops))
-            #expect(pause > .zero && total <= FlushPace.passDuration, "\(logs) logs")
-        }
-    }
-
-    @Test func `event loops with different batch times start their next batch together`() {
-        let starts = [(logs: 490, ms: 3), (logs: 510, ms: 40)].map { loop in
-            let (syncTime, pace) = (Duration.milliseconds(loop.ms), FlushPace.relaxed)
-            let now = start + syncTime
-            return now + pace.pause(after: syncTime, logCount: loop.logs, loopCount: 2, now: now)
-        }
-        #expect(starts[0] == starts[1])
     }
 
     @Test(arguments: 0..<20 as Range<UInt64>)
@@ -168,8 +177,8 @@ private struct JournalModel {
     private var nextCommit: Int64 = 0
     private var pending: [Int64] = []
     private var durable: [Int64] = []
-    /// The commits below this number were submitted before the running round began.
-    private var roundEnd: Int64?
+    /// The commits whose logs are not flushed yet, each with the position that it retains.
+    private var unflushed: [(commit: Int64, position: Int)] = []
     private var flushedEnd: Int64 = 0
     private var isDrained: Bool?
 
@@ -183,16 +192,19 @@ private struct JournalModel {
         switch random.nextInt(6) {
         case 0, 1:
             let entry = JournalEntry.sample(offset: nextCommit, size: 1 + random.nextInt(7_000))
-            guard let effects = state.submit(entry.encoded, now: now) else { return }
+            unflushed.append((nextCommit, state.retainGroups()))
+            guard let effects = state.submit(entry.encoded, now: now) else {
+                unflushed.removeLast()
+                return
+            }
             pending.append(nextCommit)
             nextCommit += 1
             perform(effects)
         case 2, 3: finishWrite(findsNoSpace: hasFaults && random.nextInt(10) == 0)
         case 4:
-            guard let end = roundEnd else { return }
-            let isFlushed = !hasFaults || random.nextInt(10) > 0
-            (roundEnd, flushedEnd) = (nil, isFlushed ? end : flushedEnd)
-            perform(state.roundFinished(isFlushed: isFlushed, now: now))
+            unflushed.removeFirst(random.nextInt(unflushed.count + 1))
+            flushedEnd = unflushed.first?.commit ?? nextCommit
+            perform(state.releaseGroups(below: unflushed.first?.position, now: now))
         default:
             let due = timers.filter { $0 <= now }
             timers.removeAll { $0 <= now }
@@ -245,7 +257,6 @@ private struct JournalModel {
                 if isDurable { durable += pending.prefix(count) }
                 pending.removeFirst(count)
             case .wake(let time): timers.append(time)
-            case .flushLogs: roundEnd = nextCommit
             case .drained(let isEmpty): isDrained = isEmpty
             }
         }

@@ -118,6 +118,8 @@ public final class LogDirectory: Sendable {
         /// True if the directory has a guard or a journal. Every Martlet version that creates a guard or a journal also
         /// writes manifests.
         var wasUsedByMartlet = false
+        /// True if the directory has a guard, so that Apache Kafka has not run since the journal was written.
+        public var hasGuard = false
         /// The clean shutdown marker with its broker epoch, or nil after an unclean shutdown.
         public var cleanShutdown: CleanShutdownFile.Marker?
         public var recoveryPoints: [TopicPartition: Offset] = [:]
@@ -251,8 +253,9 @@ public final class LogDirectory: Sendable {
                 contents.ignored.append(full)
             }
         }
+        contents.hasGuard = kafkaGuard.exists
         contents.wasUsedByMartlet =
-            kafkaGuard.exists
+            contents.hasGuard
             || [Self.journalFileName, Self.hiddenJournalFileName].contains(
                 where: contents.files.contains)
         contents.files.sort()

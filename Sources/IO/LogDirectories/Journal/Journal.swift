@@ -1,5 +1,5 @@
 public import Bytes
-public import Journaling
+internal import Journaling
 public import Model
 public import Ports
 internal import Synchronization
@@ -13,23 +13,6 @@ internal import Synchronization
 ///
 /// The journal accepts commits after `open` and `start`, and until `drain` or `close`.
 public final class Journal: Sendable {
-    /// The component that flushes the logs for the journal.
-    public struct Owner: Sendable {
-        /// Flushes every log that has submitted a commit, and then calls the completion on the given loop. The
-        /// completion's argument is false if a log could not be flushed.
-        let flushLogs: @Sendable (any EventLoop, @escaping Completion) -> Void
-        /// Takes the log directory offline.
-        let failed: @Sendable (FileError) -> Void
-
-        public init(
-            flushLogs: @escaping @Sendable (any EventLoop, @escaping Completion) -> Void,
-            failed: @escaping @Sendable (FileError) -> Void
-        ) {
-            self.flushLogs = flushLogs
-            self.failed = failed
-        }
-    }
-
     public typealias Completion = @Sendable (_ succeeded: Bool) -> Void
 
     private struct Waiter {
@@ -54,8 +37,6 @@ public final class Journal: Sendable {
         var failed: [Waiter] = []
         var finishedDrains: [Waiter] = []
         var wakeTimes: [Instant] = []
-        /// The owner that must flush the logs, if a round starts.
-        var roundOwner: Owner?
     }
 
     private struct Protected {
@@ -63,7 +44,8 @@ public final class Journal: Sendable {
         var file: JournalFile?
         /// The journal's file as the argument for the flusher, so that a sync allocates no list.
         var filesToSync: [any File] = []
-        var owner: Owner?
+        /// Takes the log directory offline. The journal accepts commits only while this handler is set.
+        var onFailure: (@Sendable (FileError) -> Void)?
         /// The submitters of the pending commits, oldest first.
         var commits: [Waiter] = []
         var drains: [Waiter] = []
@@ -96,18 +78,18 @@ public final class Journal: Sendable {
     /// True if `open` has created a ring in this process.
     public var isOpen: Bool { protected.withLock { $0.state != nil } }
 
-    /// The number of bytes in the ring that no round has released yet.
+    /// The number of bytes in the ring that the journal has not released yet.
     public var liveBytes: Int { protected.withLock { $0.state?.liveBytes ?? 0 } }
 
-    /// The pace at which the logs must be flushed.
-    public var pace: FlushPace { protected.withLock { $0.state?.pace ?? .relaxed } }
+    /// The fraction of the ring that the live groups and the pending commits use.
+    public var usedFraction: Double { protected.withLock { $0.state?.usedFraction ?? 0 } }
 
     /// The start time of the journal's write or sync in progress, or nil if the journal is idle.
     public var busySince: Instant? { protected.withLock { $0.writingSince } ?? flusher.busySince }
 
     /// The size in bytes of the largest commit that `submit` accepts, or nil if the journal is not in use.
     public var commitBytesMax: Int? {
-        protected.withLock { $0.owner == nil ? nil : $0.state?.commitBytesMax }
+        protected.withLock { $0.onFailure == nil ? nil : $0.state?.commitBytesMax }
     }
 
     // MARK: Lifecycle
@@ -131,18 +113,22 @@ public final class Journal: Sendable {
         }
     }
 
-    /// Sets the owner, without which the journal accepts no commit.
-    public func start(_ owner: Owner) {
-        protected.withLock { $0.owner = $0.isClosed ? nil : owner }
+    /// Lets the journal accept commits. `onFailure` must take the log directory offline.
+    public func start(onFailure: @escaping @Sendable (FileError) -> Void) {
+        protected.withLock { $0.onFailure = $0.isClosed ? nil : onFailure }
     }
 
-    /// Starts a round now, if the journal has live groups. Call this on `loop`.
-    public func requestRound(on loop: any EventLoop) {
-        apply(on: loop) { $0.requestRound(now: loop.clock) }
+    /// Retains all future groups until `releaseGroups` permits their release. Returns the position of these groups, or
+    /// nil if the journal is not open. Call this before a log submits a commit.
+    public func retainGroups() -> Int? { protected.withLock { $0.state?.retainGroups() } }
+
+    /// Permits the release of the groups below `position`, or of all groups if `position` is nil. Call this on `loop`.
+    public func releaseGroups(below position: Int?, on loop: any EventLoop) {
+        apply(on: loop) { $0.releaseGroups(below: position, now: loop.clock) }
     }
 
-    /// Releases all groups and closes the journal. The completion's argument is true if no group is live. Call this on
-    /// `loop`.
+    /// Rejects further commits, and closes the journal once all groups are released. The completion's argument is true
+    /// if no group is live. Call this on `loop`.
     public func drain(on loop: any EventLoop, completion: @escaping Completion) {
         let work = protected.withLock { protected in
             let waiter = Waiter(loop: loop, completion: completion)
@@ -156,10 +142,10 @@ public final class Journal: Sendable {
         perform(work, on: loop)
     }
 
-    /// Stops the journal and releases its owner. Live groups stay in the file for the next startup.
+    /// Stops the journal and releases its failure handler. Live groups stay in the file for the next startup.
     public func close() {
         let work = protected.withLock { protected in
-            (protected.isClosed, protected.owner) = (true, nil)
+            (protected.isClosed, protected.onFailure) = (true, nil)
             return Self.work(for: protected.state?.close() ?? [], &protected)
         }
         post(false, to: work.failed)
@@ -177,7 +163,8 @@ public final class Journal: Sendable {
     ) -> Bool {
         let now = loop.clock
         let work = protected.withLock { protected -> Work? in
-            guard protected.owner != nil, let effects = protected.state?.submit(entries, now: now)
+            guard protected.onFailure != nil,
+                let effects = protected.state?.submit(entries, now: now)
             else { return nil }
             protected.commits.append(Waiter(loop: loop, completion: completion))
             return Self.work(for: effects, &protected)
@@ -214,7 +201,6 @@ public final class Journal: Sendable {
                 work.durableCommits = protected.takeCommits(count)
             case .complete(let count, isDurable: false): work.failed += protected.takeCommits(count)
             case .wake(let time): work.wakeTimes.append(time)
-            case .flushLogs: work.roundOwner = protected.owner
             case .drained(isEmpty: true):
                 work.finishedDrains = exchange(&protected.drains, with: [])
             case .drained(isEmpty: false): work.failed += exchange(&protected.drains, with: [])
@@ -236,9 +222,6 @@ public final class Journal: Sendable {
             loop.scheduleTimer(at: time) { [self] in
                 apply(on: loop) { $0.wake(at: time, now: loop.clock) }
             }
-        }
-        work.roundOwner?.flushLogs(loop) { [self] isFlushed in
-            apply(on: loop) { $0.roundFinished(isFlushed: isFlushed, now: loop.clock) }
         }
     }
 
@@ -295,7 +278,7 @@ public final class Journal: Sendable {
     }
 
     private func fail(_ error: FileError) {
-        protected.withLock { $0.owner }?.failed(error)
+        protected.withLock { $0.onFailure }?(error)
         close()
     }
 }

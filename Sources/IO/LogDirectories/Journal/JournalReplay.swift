@@ -95,6 +95,14 @@ public struct JournalReplay: Sendable {
         unsyncedPaths += log.writtenSegments.map { .file($0) } + [.directory(path)]
     }
 
+    /// Reads the journal again, and calls `body` with each live entry, oldest first.
+    package func forEachEntry(_ body: (JournalEntry) throws(LogError) -> Void) throws(LogError) {
+        _ = try JournalFile(in: directory, .read, on: fileSystem)?.forEachGroup {
+            group throws(LogError) in
+            for entry in group { try body(entry) }
+        }
+    }
+
     /// Copies the entries of unmatched logs into the set-aside store, and returns the store's new entries.
     public func setAside(
         _ logs: [UnmatchedLog], now: Timestamp, random: () -> UInt64

@@ -95,7 +95,8 @@ public struct OfflineHandOver {
     {
         let guarded = directories.map(\.directory.path).filter { outcomes[$0] == nil }
         let journal = try JournalRecovery(
-            of: directory.path, among: guarded, on: directory.fileSystem)
+            of: directory.path, among: guarded,
+            hadGuard: contents[directory.path]?.hasGuard == true, on: directory.fileSystem)
         try journal.syncRestoredFiles()
         journals[directory.path] = journal
         if journal.isReplayed { replayedJournals.insert(id) }

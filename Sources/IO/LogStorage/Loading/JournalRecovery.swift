@@ -12,16 +12,19 @@ public struct JournalRecovery: Sendable {
     private var strandedLogs: [JournalReplay.UnmatchedLog] = []
     /// The end offset of the stranded entries, by the path of their partition's log.
     private var strandedEnds: [String: Offset] = [:]
+    /// The logs without a manifest to which the replay has appended entries.
+    private var continuedLogs: [(partition: TopicPartition, log: LastSegmentReplay)] = []
 
     /// Replays the journal of `directory`.
     ///
     /// - Parameters:
     ///   - directories: All usable log directories of the node.
+    ///   - hadGuard: True if the directory had a guard before this process started.
     ///   - isDryRun: If true, no file is changed.
     ///   - windowBytes: The number of bytes of entries that the replay may hold in memory.
     public init(
-        of directory: String, among directories: [String], isDryRun: Bool = false,
-        windowBytes: Int = JournalReplay.defaultWindowBytes,
+        of directory: String, among directories: [String], hadGuard: Bool = false,
+        isDryRun: Bool = false, windowBytes: Int = JournalReplay.defaultWindowBytes,
         on fileSystem: any FileSystem
     ) throws(LogError) {
         self.fileSystem = fileSystem
@@ -34,6 +37,7 @@ public struct JournalRecovery: Sendable {
                 .map(ReplayTarget.init)
         }
         guard !replay.unmatchedLogs.isEmpty else { return }
+        if hadGuard, !isDryRun { try continueLogsWithoutManifest() }
         let recoveryPoints = try checkpoint(.recoveryPoint)
         let highWatermarks = try checkpoint(.highWatermark)
         for log in replay.unmatchedLogs {
@@ -56,6 +60,26 @@ public struct JournalRecovery: Sendable {
             }
             strandedLogs.append(log)
             strandedEnds[path] = max(strandedEnds[path] ?? .zero, end)
+        }
+    }
+
+    /// Appends the newest generation's entries to each log that has lost its manifest but has the entries' topic ID.
+    /// The guard shows that Kafka has neither removed that manifest nor truncated the log.
+    private mutating func continueLogsWithoutManifest() throws(LogError) {
+        var logs: [JournalEntry.Source: LastSegmentReplay] = [:]
+        for log in replay.unmatchedLogs where log.cause == .noManifest {
+            let path = PathName.join(replay.directory, log.source.partition.description)
+            guard fileSystem.exists(path), try topicID(ofLogAt: path) == log.source.topicID else {
+                continue
+            }
+            logs[log.source] = try LastSegmentReplay(in: path, on: fileSystem)
+        }
+        guard !logs.isEmpty else { return }
+        try replay.forEachEntry { entry throws(LogError) in try logs[entry.source]?.add(entry) }
+        for source in replay.unmatchedLogs.map(\.source) {
+            if let log = logs[source], log.end != nil {
+                continuedLogs.append((source.partition, log))
+            }
         }
     }
 
@@ -87,10 +111,15 @@ public struct JournalRecovery: Sendable {
     public var isReplayed: Bool { !replay.isMissing && !replay.isDamaged }
 
     /// The partitions whose segments lacked batches that the journal has.
-    public var restoredLogs: [TopicPartition] { replay.restoredLogs }
+    public var restoredLogs: [TopicPartition] {
+        replay.restoredLogs + continuedLogs.map(\.partition)
+    }
 
     /// The files and directories that must be synced before the journal is emptied.
-    public var unsyncedPaths: [SyncPath] { replay.unsyncedPaths }
+    public var unsyncedPaths: [SyncPath] {
+        replay.unsyncedPaths
+            + continuedLogs.flatMap { [.file($0.log.segmentPath), .directory($0.log.directory)] }
+    }
 
     /// The reason why the replay could not restore all acknowledged records, or nil if it has restored them.
     public var problem: String? {

@@ -1,8 +1,8 @@
 public import Model
 public import Ports
 
-/// The set of files to sync before a log's durable offset or recovery point can advance. The log's owner passes it to
-/// the directory's flusher and then to `PartitionLog.flushCompleted`.
+/// The set of files to sync before a log's durable offset or recovery point can advance. The log's owner calls
+/// `writeTail`, and passes the request to the directory's flusher and then to `PartitionLog.flushCompleted`.
 public struct FlushRequest: Sendable {
     public let partition: TopicPartition
     /// The files to sync, which may have data that is not on disk yet.
@@ -24,9 +24,24 @@ public struct FlushRequest: Sendable {
     let lastSpan: LogSpan
     let manifest: ManifestFile.SyncRequest
     let journal: JournalProgress.Counts
+    /// The batches that must be written before the sync.
+    var tail: SegmentSnapshot?
+    /// If true, `PartitionLog.flushCompleted` does not write the manifest's new claim. The owner must then perform the
+    /// log's `manifestUpdate`.
+    public var defersManifestWrite = false
 
-    /// Syncs all files and paths on the calling thread. Blocks on disk I/O.
+    /// True if `writeTail` has batches to write.
+    public var hasTail: Bool { tail?.isWritten == false }
+
+    /// Writes the log's tail on the calling thread. If this method throws, the request must not be completed, and the
+    /// log keeps its tail. Blocks on disk I/O.
+    public func writeTail() throws(FileError) {
+        if let tail { try tail.writer.write(tail.tail) }
+    }
+
+    /// Writes the tail, and syncs all files and paths on the calling thread. Blocks on disk I/O.
     public func sync(on fileSystem: any FileSystem) throws(FileError) {
+        try writeTail()
         for file in files { try file.sync() }
         for path in paths { try fileSystem.sync(path) }
     }

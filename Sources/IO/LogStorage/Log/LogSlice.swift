@@ -22,16 +22,28 @@ public struct LogSlice: Sendable {
     public let end: Offset
     /// The size of the slice in bytes, or 0 if there is nothing to read.
     public let count: Int
-    /// The segment file that contains the slice, or nil if the slice is empty.
+    /// The contents of the segment, including its tail, or nil if the slice is empty.
     public let file: (any File)?
 
     public var isEmpty: Bool { count == 0 }
 
-    /// Returns the slice as a chunk to send in a response, or nil if it is empty. `check` verifies data that is read
-    /// from disk.
-    public func outgoingChunk(_ check: FileRegionVerifier?) -> OutgoingChunk? {
-        guard let file, count > 0 else { return nil }
-        return .file(file, offset: Int64(start.position), count: count, check: check)
+    /// True if some of the slice's batches were in the segment's tail at the time of the read.
+    public var reachesTail: Bool { file is SegmentSnapshot }
+
+    /// Returns the chunks that send the slice in a response: a region of the file, followed by the batches that are only
+    /// in memory. `check` verifies data that is read from disk.
+    public func outgoingChunks(_ check: @autoclosure () -> FileRegionVerifier?) -> [OutgoingChunk] {
+        guard let file, count > 0 else { return [] }
+        let (begin, end) = (start.position, start.position + count)
+        guard let snapshot = file as? SegmentSnapshot else {
+            return [.file(file, offset: Int64(begin), count: count, check: check())]
+        }
+        let written = min(max(begin, snapshot.writer.writtenEnd), end)
+        let pieces = snapshot.tail.pieces(in: written..<end).map(OutgoingChunk.bytes)
+        guard written > begin else { return pieces }
+        let region = OutgoingChunk.file(
+            snapshot.writer.file, offset: Int64(begin), count: written - begin, check: check())
+        return [region] + pieces
     }
 
     /// Reads the slice into memory. May block on disk I/O.

@@ -19,7 +19,11 @@ extension PartitionLog {
         try check(batch.sizeInBytes, epoch)
         if producers != nil, batch.hasProducerID {
             let producerValidation = try producerValidation(on: batch, origin, mustStartAtZero)
-            if case .duplicate(let earlier) = producerValidation { return .duplicate(of: earlier) }
+            if case .duplicate(let earlier) = producerValidation {
+                // Without a budget, the owner may acknowledge the earlier batch at once, so the file must have it.
+                if tailBudget == nil { try writeTail() }
+                return .duplicate(of: earlier)
+            }
         }
         batch.stamp(baseOffset: logEndOffset)
         batch.stamp(partitionLeaderEpoch: epoch)
@@ -171,7 +175,9 @@ extension PartitionLog {
         }
         let markers = try parseTransactionMarkers(in: bytes, batches)
         do throws(LogError) {
-            try active.append([bytes], batches, settings: configuration)
+            try active.append(
+                bytes, batches, settings: configuration,
+                bufferingIn: tailBudget(forAppending: bytes.count))
         } catch {
             flushState.journal.current.undoneWrites += 1
             throw error

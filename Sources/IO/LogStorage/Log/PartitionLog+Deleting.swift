@@ -130,6 +130,8 @@ extension Segment {
     }
 
     private func modificationTime() throws(LogError) -> Timestamp {
+        // The file's modification time does not cover the appends to the tail.
+        try writeTail()
         let (path, fileSystem) = (path(.log), fileSystem)
         return try onDisk { () throws(FileError) in try fileSystem.modificationTime(path) }
     }

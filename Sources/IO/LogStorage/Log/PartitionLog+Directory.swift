@@ -49,18 +49,19 @@ extension PartitionLog {
     /// - Returns: the new path, to be removed with `FileSystem.removeTree` after `file.delete.delay.ms`, or nil if the
     ///   log is not on disk.
     public func renameForDeletion(_ uniqueID: UUID) throws(LogError) -> String? {
-        try renameAndClose(LogDirectoryName.deleted(partition, uniqueID))
+        try renameAndClose(LogDirectoryName.deleted(partition, uniqueID), then: closeWithoutSync)
     }
 
     /// Like `renameForDeletion`, but with the `-stray` suffix, for a log not known to be deleted. Its files are kept.
     public func renameAsStray(_ uniqueID: UUID) throws(LogError) -> String? {
-        try renameAndClose(LogDirectoryName.stray(partition, uniqueID))
+        try renameAndClose(LogDirectoryName.stray(partition, uniqueID), then: closeKeepingTail)
     }
 
-    private func renameAndClose(_ name: String) throws(LogError) -> String? {
+    private func renameAndClose(_ name: String, then close: () -> Void) throws(LogError) -> String?
+    {
         guard isOnDisk else { return nil }
         try stopBackgroundWork()
-        defer { closeWithoutSync() }
+        defer { close() }
         return try Self.rename(directory, to: name, on: fileSystem)
     }
 
@@ -87,8 +88,15 @@ extension PartitionLog {
     }
 
     private func stopBackgroundWork() throws(LogError) {
-        // Sync the directory now, because it may have a new segment file. The journal's next round syncs this log's
-        // files, but cannot find the directory after the rename.
+        local.manifest.endDeferredWrites()
+        do throws(LogError) {
+            try writeTail()
+        } catch {
+            // The rename must work on a full disk, because a deletion or a move may be the only way to free space.
+            guard error.isNoSpace else { throw error }
+        }
+        // Sync the directory now, because it may have a new segment file. The log's next write-back syncs its files,
+        // but cannot find the directory after the rename.
         if flushState.journal.hasUnsyncedCommits,
             flushState.directorySynced < flushState.directoryChanges
         {
@@ -110,8 +118,16 @@ extension PartitionLog {
         }
     }
 
-    /// Closes the log without syncing it, after its directory was renamed.
+    /// Closes a deleted or replaced log without syncing it, after its directory was renamed. If a full disk has
+    /// prevented the write of the tail, the log drops its tail, so that its open file does not keep disk space in use.
     public func closeWithoutSync() {
+        active.discardTail()
+        closeKeepingTail()
+    }
+
+    /// Closes the log without syncing it. The next write-back writes a tail for which the disk had no space.
+    private func closeKeepingTail() {
+        local.manifest.endDeferredWrites()
         if flushState.journal.hasUnsyncedCommits, !isClosed {
             flushState.journal.filesAtClose = unsyncedFiles(beside: [])
         }

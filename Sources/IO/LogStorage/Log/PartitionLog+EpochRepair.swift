@@ -21,6 +21,7 @@ extension PartitionLog {
         guard let first = firstEpoch(above: current), isUnconfirmed(first),
             let batches = try lastBatches(from: first.startOffset)
         else { return false }
+        try writeTail()
         let epoch = epochs.entries.last { $0.epoch <= current }?.epoch ?? .zero
         if manifestHead.hasOtherReplicas { try markUnreliable(first.startOffset..<logEndOffset) }
         try forgetSpans(

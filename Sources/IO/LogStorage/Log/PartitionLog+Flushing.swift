@@ -18,7 +18,8 @@ extension PartitionLog {
         guard isOnDisk else { return nil }
         deferringFailure(local.prepareManifest)
         guard hasUnsynced else { return nil }
-        return makeFlushRequest(isCheckpoint: false, files: unsyncedFiles(beside: []))
+        return addingTail(
+            to: makeFlushRequest(isCheckpoint: false, files: unsyncedFiles(beside: [])))
     }
 
     /// Returns the files to sync to advance the recovery point to the log end offset. First writes index entries, the
@@ -52,9 +53,20 @@ extension PartitionLog {
         if flushState.bytesSinceSnapshot >= LogLimits.snapshotInterval {
             try takeProducerSnapshot(at: logEndOffset)
         }
-        return makeFlushRequest(
-            isCheckpoint: true, files: unsyncedFiles(beside: flushState.waitingForCheckpoint),
-            paths: areEpochsSaved ? [] : [try writeEpochs(isDurable: false)])
+        return addingTail(
+            to: makeFlushRequest(
+                isCheckpoint: true, files: unsyncedFiles(beside: flushState.waitingForCheckpoint),
+                paths: areEpochsSaved ? [] : [try writeEpochs(isDurable: false)]))
+    }
+
+    /// True if the log has changes that no checkpoint covers. Otherwise `prepareCheckpoint` only checks the manifest,
+    /// and usually returns nil.
+    public var needsCheckpoint: Bool { isOnDisk && hasUnsaved }
+
+    func addingTail(to request: FlushRequest) -> FlushRequest {
+        var request = request
+        request.tail = active.tailForFlush()
+        return request
     }
 
     /// Records that the flush request's files and directories were synced. Returns true if the durable offset advanced.
@@ -62,11 +74,15 @@ extension PartitionLog {
     @discardableResult
     public func flushCompleted(_ request: FlushRequest) -> Bool {
         flushState.journal.flushCompleted(covering: request.journal)
+        active.trimTail()
         guard request.generation == flushState.generation else { return false }
+        precondition(!request.hasTail, "a flush must write its tail before the sync")
         local.flushCompleted(upTo: request.lastSpan, request.manifest)
         if flushState.isTruncationUnsynced { limitGapsToLogEnd() }
-        deferringFailure { () throws(LogError) in
-            try local.storeManifestIfPossible(by: .nextCheckpoint)
+        if !request.defersManifestWrite || !local.deferManifestWrite() {
+            deferringFailure { () throws(LogError) in
+                try local.storeManifestIfPossible(by: .nextCheckpoint)
+            }
         }
         flushState.directorySynced = max(
             flushState.directorySynced, request.directoryChanges)
@@ -114,6 +130,8 @@ extension PartitionLog {
     /// Syncs the flush request's files and applies the result. Blocks on disk I/O.
     func complete(_ request: FlushRequest?) throws(LogError) {
         guard let request else { return }
+        // A full disk is no sync failure here, because the log keeps its tail.
+        try onDisk { () throws(FileError) in try request.writeTail() }
         try syncing { () throws(FileError) in try request.sync(on: fileSystem) }
         flushCompleted(request)
     }
@@ -145,6 +163,7 @@ extension PartitionLog {
             for segment in segments { segment.release() }
             state = .closed
         }
+        local.manifest.endDeferredWrites()
         try endCleaning()
         let files = try active.seal()
         flushState.addUnsynced(files, upTo: logEndOffset)
@@ -166,7 +185,7 @@ extension PartitionLog {
             || flushState.isTopicIDUnsynced || local.hasUnclaimedBytes || local.manifest.needsSync
             || flushState.directorySynced < flushState.directoryChanges
             || flushState.parentSynced < flushState.parentChanges
-            || flushState.journal.hasUnsyncedCommits
+            || flushState.journal.hasUnsyncedCommits || hasTail
     }
 
     private var hasUnsaved: Bool {

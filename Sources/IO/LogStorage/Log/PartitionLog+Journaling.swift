@@ -13,15 +13,10 @@ public struct JournalCommit: Sendable {
     let generation: Int
 }
 
-/// The number of commits that a log had prepared for the journal at some time.
-public struct JournalMark: Sendable {
-    let commitCount: Int
-}
-
 /// Commits through the journal of the log directory (decision 0346).
 ///
-/// A journaled commit advances the durable offset, but leaves the segment files unsynced. The journal may release the
-/// commit's entries once a later flush has synced those files.
+/// A journaled commit advances the durable offset, but leaves the segment files unwritten or unsynced. The journal may
+/// release the commit's entries once a later flush has written and synced those files.
 extension PartitionLog {
     /// True if the log has changes that the journal cannot make durable. A journal replay restores only batches. It
     /// needs a durable directory and a durable manifest, and it cannot repeat a truncation.
@@ -36,13 +31,17 @@ extension PartitionLog {
     /// True if a commit has nothing to make durable. The segment files may still be unsynced.
     public var isCommitted: Bool { durableOffset == logEndOffset && !needsFlush }
 
+    /// The point up to which a flush or the journal has made the batches durable.
+    var committedPoint: LogPoint {
+        let synced = local.syncedSpan.end
+        guard let journaled = flushState.journal.durablePoint else { return synced }
+        return synced.precedes(journaled) ? journaled : synced
+    }
+
     /// Returns the commit that makes all appends so far durable, or nil if the owner must use `prepareFlush` instead.
     /// The owner must not have another commit of this log in flight.
     public func prepareJournaledCommit() -> JournalCommit? {
-        var start = local.syncedSpan.end
-        if let journaled = flushState.journal.durablePoint, start.precedes(journaled) {
-            start = journaled
-        }
+        let start = committedPoint
         guard isOnDisk, let topicID, start.offset == durableOffset, durableOffset < logEndOffset,
             !needsFlush, fileSystem.descriptorPressure == .ample,
             segments[segmentIndex(for: start.segment)].baseOffset == start.segment
@@ -73,9 +72,8 @@ extension PartitionLog {
             partition: partition)
         try forEachSegment(from: commit.start) { segment, from throws(LogError) in
             guard from.position < segment.size else { return }
-            // The batches were just written, so this read finds them in the page cache.
-            let batches = try segment.file().readExactly(
-                at: Int64(from.position), count: segment.size - from.position)
+            // The batches are in the tail, or were just written to the page cache.
+            let batches = try segment.bytes(in: from.position..<segment.size)
             JournalEntry(
                 source: source, segment: from.segment, position: from.position,
                 offsets: from.offset..<segment.recordsEnd, batches: batches
@@ -105,45 +103,51 @@ extension PartitionLog {
 
     // MARK: Releasing entries
 
-    /// The mark that covers all commits that this log has prepared for the journal.
-    public var journalMark: JournalMark {
-        JournalMark(commitCount: flushState.journal.current.commits)
-    }
+    /// True if the journal may have the only durable copy of some batches.
+    public var hasUnsyncedCommits: Bool { flushState.journal.hasUnsyncedCommits }
 
-    /// Returns true if the batches of all commits up to `mark` have been synced in their segment files.
-    public func isSynced(upTo mark: JournalMark) -> Bool {
-        flushState.journal.synced.commits >= mark.commitCount
-    }
-
-    /// Returns the flush after which the journal may release the commits up to `mark`. Returns nil if no flush is
-    /// needed, or if the log was closed without keeping its unsynced files open. The flush also works after the log's
-    /// directory was renamed.
-    public func prepareRelease(upTo mark: JournalMark) -> FlushRequest? {
-        guard !isSynced(upTo: mark) else { return nil }
+    /// Returns the flush after which the journal may release all commits that this log has prepared. Returns nil if no
+    /// flush is needed, or if the log was closed without keeping its unsynced files open. The flush also works after
+    /// the log's directory was renamed.
+    public func prepareWriteBack() -> FlushRequest? {
+        guard hasUnsyncedCommits else { return nil }
         guard isClosed else { return prepareFlush() }
         guard let files = flushState.journal.filesAtClose else { return nil }
-        var request = makeFlushRequest(isCheckpoint: false, files: files)
+        var request = addingTail(to: makeFlushRequest(isCheckpoint: false, files: files))
         // Another log may have this log's former path, so the request must neither sync nor write by path.
         (request.paths, request.generation) = ([], -1)
         return request
     }
 
-    /// Flushes the log if the journal has the only durable copy of some batches. Call this before a new generation
-    /// cancels the log's entries. Blocks on disk I/O.
+    /// Writes the tail, and flushes the log if the journal has the only durable copy of some batches. Call this before
+    /// a new generation cancels the log's entries. Blocks on disk I/O.
     func syncJournaledBatches() throws(LogError) {
+        try writeTail()
         if flushState.journal.hasUnsyncedCommits { try complete(prepareFlush()) }
         flushState.journal.durablePoint = nil
     }
 
-    /// Returns the sync of the manifest head that the last flush has written, or nil if the head is durable. Without
-    /// that sync, the kernel would later write the manifests of all logs in one burst.
-    public func prepareManifestSync() -> ManifestSync? {
-        guard isOnDisk else { return nil }
-        let request = local.manifest.prepareSync(isCheckpoint: true)
+    /// The write and the sync of the manifest that follow a flush with `defersManifestWrite`, or nil if the log is
+    /// closed. Without that sync, the kernel would later write the manifests of all logs in one burst.
+    public var manifestUpdate: ManifestUpdate? {
+        isOnDisk ? ManifestUpdate(manifest: local.manifest, directory: directory) : nil
+    }
+}
+
+/// The write of a manifest's new claim, which any thread can perform.
+public struct ManifestUpdate: Sendable {
+    let manifest: ManifestFile
+    let directory: String
+
+    /// Writes the claim, unless the log has written its manifest or was renamed since the flush. Returns the sync of
+    /// the manifest, or nil if its head is durable. Blocks on disk I/O.
+    public func write() throws(LogError) -> ManifestSync? {
+        try manifest.writeDeferredHead()
+        let request = manifest.prepareSync(isCheckpoint: true)
         guard request.isNeeded else { return nil }
         let entry: [SyncPath] = request.includesDirectory ? [.directory(directory)] : []
         return ManifestSync(
-            manifest: local.manifest, request: request, paths: [.file(local.manifest.path)] + entry)
+            manifest: manifest, request: request, paths: [.file(manifest.path)] + entry)
     }
 }
 

@@ -106,7 +106,9 @@ extension PartitionLog {
     /// Throws `.file` if the active segment's file was deleted or shortened. Appends through an open descriptor would
     /// still succeed, but a restart would lose their records. Blocks on disk I/O.
     public func checkActiveSegmentFile() throws(LogError) {
-        guard isOnDisk, active.isOnDisk, try active.sizeAtPath() ?? -1 < active.size else { return }
+        guard isOnDisk, active.isOnDisk, try active.sizeAtPath() ?? -1 < active.writtenSize else {
+            return
+        }
         let reason = "the file was deleted or shortened"
         throw .file(FileError(.failed, operation: "stat", path: active.path(.log), reason: reason))
     }

@@ -57,11 +57,19 @@ extension PartitionLog {
         if cut.position == end, bound < segment.nextOffset {
             segment.hints.record(bound...bound, at: end)
         }
+        let file: (any File)? =
+            if cut.position <= start {
+                nil
+            } else if cut.position > segment.writtenSize {
+                try segment.file()
+            } else {
+                try segment.fileWithoutTail()
+            }
         return LogSlice(
             start: LogPosition(
                 offset: offset, segmentBaseOffset: segment.baseOffset, position: start),
             end: cut.next ?? min(bound, segment.nextOffset), count: cut.position - start,
-            file: cut.position > start ? try segment.file() : nil)
+            file: file)
     }
 
     /// Returns the check for the bytes of `slice`, which must be the result of a read in this loop iteration.

@@ -17,8 +17,9 @@ internal import Records
 /// - `durableOffset`: the batches below it survive a power failure.
 /// - `logEndOffset`: the next offset to write.
 ///
-/// Writes use group commit. `append` writes to the page cache immediately. `prepareFlush` returns the files to sync,
-/// the owner syncs them on another thread, and `flushCompleted` advances the durable offset.
+/// Writes use group commit. `append` writes to the page cache, or keeps small batches in the active segment's tail.
+/// `prepareFlush` returns the tail to write and the files to sync, the owner does that on other threads, and
+/// `flushCompleted` advances the durable offset.
 ///
 /// The directory and its files are created lazily by the first append.
 public final class PartitionLog {
@@ -30,6 +31,10 @@ public final class PartitionLog {
     public var configuration: LogConfiguration {
         didSet { producers?.expiration = configuration.producerExpiration }
     }
+
+    /// The budget in which the next appends may keep their batches in memory, or nil if they must be written at once.
+    /// The owner may acknowledge such batches only when they are durable, and must commit them.
+    public var tailBudget: TailBudget?
 
     /// The segments and the manifest.
     let local: LocalLog

@@ -81,6 +81,10 @@ final class LocalLog {
         }
     }
 
+    /// Like `storeManifest`, but leaves the write to `ManifestFile.writeDeferredHead`. Returns false if the caller must
+    /// store the manifest itself.
+    func deferManifestWrite() -> Bool { manifest.deferStore(claim: claim) }
+
     /// Writes the parts of the manifest that the next flush must sync, as far as the disk has space for them.
     func prepareManifest() throws(LogError) {
         guard try storeManifestIfPossible(by: .nextCheckpoint) != nil else { return }

@@ -9,7 +9,8 @@ internal import Synchronization
 /// unused part of the file, and the head refers to the new body only after a sync. The file is opened for each write,
 /// so this class holds no file descriptor. The writes are numbered in ascending order.
 ///
-/// The log's event loop makes all changes, except that a compaction calls `beginSwap` on its own thread.
+/// The log's event loop makes all changes, except that a compaction calls `beginSwap` and a write-back calls
+/// `writeDeferredHead`, each on its own thread.
 final class ManifestFile: Sendable {
     /// The name of the file. Apache Kafka removes files with this suffix when it loads a log, so a manifest can never
     /// describe segments that Kafka has changed.
@@ -53,6 +54,10 @@ final class ManifestFile: Sendable {
         /// A new body that has been written but not synced.
         var pending: (spans: [LogSpan], reference: ManifestHead.BodyReference, write: UInt64)?
         var isSwapping = false
+        /// The head that `writeDeferredHead` must write. Every other write supersedes this head.
+        var deferredHead: ManifestHead?
+        /// False once the log was renamed or closed, because another log may then use the file's path.
+        var allowsDeferredWrites = true
 
         mutating func forgetFile() {
             (exists, storedHead, pending) = (false, nil, nil)
@@ -71,6 +76,8 @@ final class ManifestFile: Sendable {
     private let directory: String
     private let fileSystem: any FileSystem
     private let state: Mutex<State>
+    /// The lock that orders the writes of the file. It is acquired before `state`, and is never held during a sync.
+    private let fileLock = Mutex(())
 
     /// Creates the manifest of an empty log without any I/O.
     init(in directory: String, id: LogIdentity, on fileSystem: any FileSystem) {
@@ -141,7 +148,20 @@ final class ManifestFile: Sendable {
 
     /// Checks whether the file was removed. In that case, the next `store` creates the file again.
     func checkPresence() {
-        state.withLock { if $0.exists, !fileSystem.exists(path) { $0.forgetFile() } }
+        guard state.withLock({ $0.exists }), !fileSystem.exists(path) else { return }
+        withFileLock { $0.forgetFile() }
+    }
+
+    /// Runs `body` while no other thread writes the file, and cancels the deferred write.
+    private func withFileLock<Value: Sendable, Failure: Error>(
+        _ body: (inout State) throws(Failure) -> Value
+    ) throws(Failure) -> Value {
+        try fileLock.withLock { _ throws(Failure) in
+            try state.withLock { state throws(Failure) in
+                state.deferredHead = nil
+                return try body(&state)
+            }
+        }
     }
 
     // MARK: Writing the head
@@ -166,7 +186,7 @@ final class ManifestFile: Sendable {
     @discardableResult
     func store(by deadline: Deadline, claim: (inout LogManifest) -> Void) throws(LogError) -> UInt64
     {
-        let write = try state.withLock { state throws(LogError) in
+        let write = try withFileLock { state throws(LogError) in
             claim(&state.manifest)
             let isChanged = state.storedHead != state.manifest.head
             if deadline != .nextCheckpoint { state.urgent = state.written + (isChanged ? 1 : 0) }
@@ -183,6 +203,37 @@ final class ManifestFile: Sendable {
         if deadline == .now { try sync() }
         return write
     }
+
+    /// Applies `claim`, and leaves the write of the head to `writeDeferredHead`. Returns false, and does nothing, if the
+    /// caller must use `store` instead.
+    func deferStore(claim: (inout LogManifest) -> Void) -> Bool {
+        state.withLock { state in
+            guard state.exists, state.allowsDeferredWrites else { return false }
+            claim(&state.manifest)
+            state.deferredHead = state.manifest.head
+            return true
+        }
+    }
+
+    /// Writes the head that `deferStore` has prepared. Any thread may call this method. The log's event loop can read
+    /// and edit the head in memory during the write.
+    func writeDeferredHead() throws(LogError) {
+        try fileLock.withLock { _ throws(LogError) in
+            let next = state.withLock { state -> (head: ManifestHead, number: UInt64)? in
+                guard let head = state.deferredHead.take(), head != state.storedHead else {
+                    return nil
+                }
+                state.storedHead = nil
+                return (head, state.written + 1)
+            }
+            guard let (head, number) = next else { return }
+            try write(ProtectedBlock.encode(head.encoded(), sequence: number), at: 0, .readWrite)
+            state.withLock { ($0.written, $0.storedHead) = (number, head) }
+        }
+    }
+
+    /// Cancels the deferred write, and permits no further deferred write. Call this before the log loses its path.
+    func endDeferredWrites() { withFileLock { $0.allowsDeferredWrites = false } }
 
     private func writeHead(_ state: inout State) throws(LogError) {
         let head = state.manifest.head
@@ -206,7 +257,7 @@ final class ManifestFile: Sendable {
     /// Withdraws all claims by emptying the file. This needs no disk space, even on a copy-on-write file system. Unless
     /// a later `store` succeeds, the next startup recovers the log without a manifest.
     func discard() throws(LogError) {
-        state.withLock { $0.forgetFile() }
+        withFileLock { $0.forgetFile() }
         guard fileSystem.exists(path) else { return }
         try syncing { () throws(FileError) in try fileSystem.open(path, .replace).sync() }
     }
@@ -245,8 +296,12 @@ final class ManifestFile: Sendable {
     ///
     /// - Parameter claim: Updates the spans after a switch.
     func syncCompleted(_ request: SyncRequest, claim: (inout LogManifest) -> Void) {
-        state.withLock { state in
+        let hasPendingBody = state.withLock { state in
             state.didSync(request.write)
+            return state.pending != nil
+        }
+        guard hasPendingBody else { return }
+        withFileLock { state in
             guard let pending = state.pending, pending.write <= request.write else { return }
             (state.pending, state.needsBody) = (nil, false)
             state.manifest.replaceBody(pending.spans, at: pending.reference)
@@ -262,7 +317,7 @@ final class ManifestFile: Sendable {
 
     /// Writes a new body if the stored body is outdated, or if `isHeadFull` is true. The next flush syncs the body.
     func prepareBody(isHeadFull: Bool, _ spans: () -> [LogSpan]) throws(LogError) {
-        try state.withLock { state throws(LogError) in
+        try withFileLock { state throws(LogError) in
             guard state.exists, state.pending == nil, state.needsBody || isHeadFull else { return }
             let spans = spans()
             var (reference, bytes) = ManifestHead.BodyReference.encode(spans)
@@ -291,7 +346,7 @@ final class ManifestFile: Sendable {
     /// Durably withdraws the claims on the segments in `offsets`, which are about to be replaced. Any thread may call
     /// this method.
     func beginSwap(of offsets: Range<Offset>) throws(LogError) {
-        try state.withLock { state throws(LogError) in
+        try withFileLock { state throws(LogError) in
             let earlier = state.manifest.head.swapRange ?? offsets
             state.manifest.head.swapRange =
                 min(

@@ -13,6 +13,7 @@ internal import Records
 /// Invariants:
 ///
 /// - `size` is the valid length. Bytes beyond it remain from a failed write and are truncated before the next write.
+/// - Only the active segment can have a tail. The file has the bytes below `writtenSize`, and the tail has the rest.
 /// - Index entries point to batches below `size`.
 /// - Batch offsets are in `baseOffset ..< nextOffset`, and fit 31 bits relative to `baseOffset`.
 final class Segment {
@@ -20,7 +21,7 @@ final class Segment {
     let directory: String
     let fileSystem: any FileSystem
 
-    /// The size in bytes of the valid batches in the file.
+    /// The size in bytes of the valid batches in the file and the tail.
     var size = 0
     /// The number of bytes that the file had when this process loaded the log. Another program may have changed these
     /// bytes in the page cache, or may have read them from a damaged disk.
@@ -53,6 +54,8 @@ final class Segment {
     var damage: [SegmentDamage] = []
     var recents = RecentBatchPositions()
     var hints = ReadPositionCache()
+    /// The batches that are in memory, or nil if the file has all batches.
+    var buffered: BufferedTail?
 
     /// Whether the segment's `.log` file has been created.
     private(set) var isOnDisk: Bool
@@ -94,8 +97,14 @@ final class Segment {
         PathName.join(directory, SegmentFileName(baseOffset, kind).description)
     }
 
-    /// The `.log` file, opened when first needed.
+    /// Returns the segment's contents. The result is read-only while the segment has a tail.
     func file() throws(LogError) -> any File {
+        if let buffered { return buffered.snapshot }
+        return try fileWithoutTail()
+    }
+
+    /// Returns the `.log` file, which is opened when first needed.
+    func fileWithoutTail() throws(LogError) -> any File {
         if let openFile { return openFile }
         let path = path(.log)
         let file = try onDisk { () throws(FileError) in try fileSystem.open(path, .readWrite) }
@@ -141,25 +150,28 @@ final class Segment {
 
     // MARK: Appending
 
-    /// Writes `parts`, the bytes of `batches` in order, and updates the indexes. The caller must have checked the
+    /// Appends `bytes`, the bytes of `batches` in order, and updates the indexes. The caller must have checked the
     /// offsets and the size limit. If the write fails, partial data is truncated and the segment is unchanged.
+    ///
+    /// - Parameter budget: The budget in which the tail may keep the batches, or nil if they must be written at once.
     func append(
-        _ parts: [SharedBytes], _ batches: ArraySlice<RecordBatchHeader>,
-        settings: LogConfiguration
+        _ bytes: SharedBytes, _ batches: ArraySlice<RecordBatchHeader>,
+        settings: LogConfiguration, bufferingIn budget: TailBudget?
     ) throws(LogError) {
         precondition(isOnDisk, "the segment file must be created before an append")
-        let file = try file()
-        if hasPartialWrite { try repairTail(file) }
-        let bytes = batches.reduce(0) { $0 + $1.sizeInBytes }
+        let file = try fileWithoutTail()
+        if hasPartialWrite { try removePartialWrite(file) }
         if settings.reservesAhead {
-            reserve(file, upTo: size + bytes, settings)
+            reserve(file, upTo: size + bytes.count, settings)
         }
-        let end = Int64(size)
-        do throws(FileError) {
-            try file.write(parts, at: end)
-        } catch {
-            undoWrite(file)
-            throw .file(error)
+        if budget.map({ buffer(bytes, for: file, in: $0) }) != true {
+            try writeTail()
+            do throws(FileError) {
+                try file.write([bytes], at: Int64(size))
+            } catch {
+                undoWrite(file)
+                throw .file(error)
+            }
         }
         for batch in batches {
             spans.append(batch)
@@ -178,7 +190,7 @@ final class Segment {
     }
 
     /// Retries truncating the partial data of a failed write. Throws `partialWrite` if that fails.
-    private func repairTail(_ file: any File) throws(LogError) {
+    private func removePartialWrite(_ file: any File) throws(LogError) {
         do throws(FileError) {
             try file.truncate(to: Int64(size))
             hasPartialWrite = false
@@ -229,13 +241,14 @@ final class Segment {
 
     // MARK: Sealing and releasing
 
-    /// Adds a final time index entry for the largest timestamp, writes the indexes and frees preallocated blocks.
+    /// Writes the tail and the indexes, with a time index entry for the largest timestamp. Frees preallocated blocks.
     /// Returns the files to sync before the segment can be opened without recovery.
     func seal() throws(LogError) -> [any File] {
         guard isOnDisk else { return [] }
+        try writeTail()
         let file = try file()
         timeIndex.append(maxTimestamp, offset: offsetOfMaxTimestamp)
-        if hasPartialWrite { try repairTail(file) }
+        if hasPartialWrite { try removePartialWrite(file) }
         if reserved > size, reserved != .max {
             let end = Int64(size)
             try onDisk { () throws(FileError) in try file.truncate(to: end) }

@@ -17,12 +17,15 @@ package final class LogDirectoryHandle: Sendable {
     package let path: String
     /// The thread for syncs and checkpoints. Acknowledgements wait for it, and it is monitored for stalls.
     package let flusher: any Flusher
+    /// The thread that writes the tails and the manifests of background flushes.
+    let writer: any Flusher
     /// The thread for slow background work, such as deleting and copying files.
     package let background: any Flusher
     /// The threads for compaction, scrubbing and repair.
     package let cleanerThreads: CleanerThreadPool
     /// The journal, which makes small appends durable. A handle without a journal syncs the segments for every commit.
     package let journal: Journal?
+    let writeBack: WriteBackScheduler
     /// The logs of deleted topics that this directory retains.
     package let deletedLogs = DeletedLogInventory()
     /// Bytes that must be free before a full directory is written to again.
@@ -38,14 +41,16 @@ package final class LogDirectoryHandle: Sendable {
     private let storedReserve = Mutex<DiskReserve?>(nil)
     private let isSyncDue = Atomic<Bool>(false)
 
-    /// - Parameter makeCleanerThread: Creates a cleaner thread. If this parameter is nil, the background thread also
-    ///   runs the compactions, scrubs and repairs.
+    /// - Parameter makeThread: Creates the writer or a cleaner thread. If this parameter is nil, the background thread
+    ///   also does their work.
     init(
         id: DirectoryID, path: String, flusher: any Flusher, background: any Flusher,
-        journal: Journal? = nil, makeCleanerThread: (@Sendable () -> any Flusher)? = nil
+        journal: Journal? = nil, makeThread: (@Sendable () -> any Flusher)? = nil
     ) {
+        writer = makeThread?() ?? background
+        writeBack = WriteBackScheduler(journal: journal)
         cleanerThreads = CleanerThreadPool(
-            after: background, makeThread: makeCleanerThread ?? { background })
+            after: background, makeThread: makeThread ?? { background })
         self.journal = journal
         self.id = id
         self.path = path
@@ -111,6 +116,11 @@ package final class LogDirectoryHandle: Sendable {
         set { storedReserve.withLock { $0 = newValue } }
     }
 
+    /// The budget in which logs may keep small batches in memory, or nil while disk space is scarce.
+    package var tailBudget: TailBudget? {
+        isLowOnSpace ? nil : storedReserve.withLock { $0?.tails }
+    }
+
     /// Runs a write without which the node cannot start. On a full disk, the write uses the disk reserve.
     func withReserve(_ write: () throws(LogError) -> Void) throws(LogError) {
         guard let reserve else { return try write() }
@@ -147,6 +157,8 @@ package final class LogDirectoryHandle: Sendable {
     func applyMeasurement(_ usage: FileSystemUsage) throws(FileError) -> Bool {
         low.store(usage.pressure >= .low, ordering: .relaxed)
         guard isFull, hasSpaceForAppends(usage) else { return false }
+        // The free space belongs to the tails that wait for their write.
+        guard reserve?.tails.usedBytes ?? 0 == 0 else { return false }
         try reserve?.allocate()
         return full.exchange(false, ordering: .acquiringAndReleasing)
     }

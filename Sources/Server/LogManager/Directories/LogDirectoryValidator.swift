@@ -137,7 +137,7 @@ struct LogDirectoryValidator {
             id: id, path: path, flusher: fileSystem.makeFlusher(for: path),
             background: fileSystem.makeFlusher(for: path),
             journal: Journal(in: path, flusher: fileSystem.makeFlusher(for: path), on: fileSystem),
-            makeCleanerThread: { [fileSystem] in fileSystem.makeFlusher(for: path) })
+            makeThread: { [fileSystem] in fileSystem.makeFlusher(for: path) })
     }
 
     /// Returns an offline handle for a failed log directory. The directory ID comes from the directory itself if it

@@ -13,9 +13,6 @@ package protocol LogMaintainer: AnyObject, SendableMetatype {
         _ points: [TopicPartition: Offset], in directory: DirectoryID, of round: Int)
     /// Starts a maintenance pass over all logs, unless a pass of the same kind is in progress.
     func begin(_ round: MaintenanceRound)
-    /// Flushes the logs that have submitted commits to the directory's journal. The argument of `done` is false if a
-    /// log could not be flushed.
-    func flushJournaledLogs(in directory: LogDirectoryHandle, _ done: @escaping (Bool) -> Void)
     /// Removes the deleted files of the directories that are low on space, without waiting for `file.delete.delay.ms`.
     func endDeleteDelays()
     /// Starts the maintenance passes that close files on all shards, if file descriptors are scarce.

@@ -74,17 +74,14 @@ package final class DiskSpaceMonitor: Sendable {
     }
 
     private func freeSpace(in directories: [LogDirectoryHandle], lowCheckCount: Int) {
-        let full = directories.filter(\.isFull)
-        let runsRetention = !full.isEmpty || lowCheckCount % Self.checksPerRetentionPass == 0
+        let isFull = directories.contains(where: \.isFull)
+        let runsRetention = isFull || lowCheckCount % Self.checksPerRetentionPass == 0
         for shard in shards {
             shard.post { shard in
                 shard.endDeleteDelays()
                 if runsRetention { shard.begin(.retention) }
             }
         }
-        // Start a journal round in each full directory. The files of a deleted log stay open until a round has synced
-        // them, and their space becomes free only when they are closed.
-        for directory in full { directory.journal?.requestRound(on: node.world.metadataLoop) }
     }
 
     /// Updates the directory's state. If a full directory has space again, this method also opens a journal that could

@@ -48,7 +48,11 @@ package final class LogMaintenanceScheduler {
         guard !isStopped else { return }
         isStarted = true
         if isRoundWanted { requestCheckpoints() }
-        for open in directories { open.handle.journal?.start(journalOwner(of: open)) }
+        for open in directories {
+            open.handle.journal?.start { [log = node.log, shards] error in
+                open.handle.fail(.file(error), log: log, notifying: shards[0])
+            }
+        }
         let configuration = node.configuration
         repeatEvery(configuration.highWatermarkCheckpointInterval) { $0.checkpointHighWatermarks() }
         repeatEvery(configuration.recoveryPointInterval) { $0.checkpointRecovery() }
@@ -83,25 +87,6 @@ package final class LogMaintenanceScheduler {
 
     // MARK: Journals
 
-    /// Returns the owner that runs the rounds of a directory's journal on all shards.
-    private func journalOwner(of open: LockedLogDirectory) -> Journal.Owner {
-        let (shards, log) = (shards, node.log)
-        return Journal.Owner { loop, completion in
-            let results = LoopBound(
-                ResultCollector<Bool>(count: shards.count) { completion(!$0.contains(false)) },
-                on: loop)
-            for (index, shard) in shards.enumerated() {
-                shard.post { shard in
-                    shard.flushJournaledLogs(in: open.handle) { isFlushed in
-                        results.post { $0.record(index, isFlushed) }
-                    }
-                }
-            }
-        } failed: { error in
-            open.handle.fail(.file(error), log: log, notifying: shards[0])
-        }
-    }
-
     /// Releases the groups of all journals, and then calls `done` with the directories whose journal still has live
     /// groups. The open logs have already been synced, but the journal may still have the only durable copy of some
     /// batches of a deleted log.
@@ -117,12 +102,16 @@ package final class LogMaintenanceScheduler {
                 continue
             }
             journal.drain(on: loop) { results.take().record(index, $0) }
+            open.handle.writeBack.flushAll()
         }
     }
 
-    /// Closes the journals, whose owners refer to the shards.
+    /// Closes the journals and the write-back queues, which refer to the shards.
     package func closeJournals() {
-        for open in directories { open.handle.journal?.close() }
+        for open in directories {
+            open.handle.journal?.close()
+            open.handle.writeBack.close()
+        }
     }
 
     // MARK: Checkpoints
@@ -293,11 +282,6 @@ package final class LogMaintenanceScheduler {
     private func checkpointRecovery() {
         let me = LoopBound(self, on: loop)
         for shard in shards { shard.post { $0.begin(.checkpoints) } }
-        // Start a journal round together with the checkpoints, so that both share their syncs. If checkpoints are more
-        // frequent than rounds, they already sync most logs before each round, so no extra round is started.
-        if node.configuration.recoveryPointInterval >= JournalState.roundInterval {
-            for open in directories { open.handle.journal?.requestRound(on: loop) }
-        }
         // Give the syncs time to finish. A checkpoint pass that takes longer requests another write when it ends.
         loop.scheduleTimer(at: loop.now + Self.recoveryPointDelay) {
             me.take().checkpoint(.recoveryPoint)

@@ -1,13 +1,15 @@
 package import LogStorage
 package import Ports
 
-/// A replica whose log is synced by a commit or by a `PacedFlusher`. All members are used on the replica's event loop.
+/// A replica whose log is synced by a commit or by a `LogWriteBack`. All members are used on the replica's event loop.
 package protocol FlushableReplica: AnyObject {
     var log: PartitionLog { get }
     var directory: LogDirectoryHandle { get }
     var isOffline: Bool { get }
     /// Handles an error from preparing a flush.
     func storageFailed(_ error: LogError)
+    /// Handles a failed write of a flush. `directory` may be a former directory of the replica.
+    func flushWriteFailed(_ error: LogError, in directory: LogDirectoryHandle)
     /// Takes the log directory offline.
     func syncFailed(_ error: FileError, in directory: LogDirectoryHandle)
     /// Applies a completed flush. `log` may be a former log of the replica.

@@ -15,17 +15,20 @@ final class StartupJournalReplay: Sendable {
     private let node: Node
     private let log: Log
     private let directories: [LockedLogDirectory]
+    /// The directories that had a guard before this process started.
+    private let guarded: Set<DirectoryID>
     private let now: Timestamp
     private let results: Mutex<[Result<JournalRecovery, LogError>?]>
     private let finished: @Sendable (Results) -> Void
 
     /// Creates a step that calls `finished` once, on a background thread.
     init(
-        of directories: [LockedLogDirectory], node: Node, now: Timestamp,
+        of directories: [LockedLogDirectory], guarded: Set<DirectoryID>, node: Node, now: Timestamp,
         finished: @escaping @Sendable (Results) -> Void
     ) {
         self.node = node
         self.directories = directories
+        self.guarded = guarded
         self.now = now
         self.finished = finished
         log = node.logging.log("storage")
@@ -52,10 +55,21 @@ final class StartupJournalReplay: Sendable {
         func attempt() throws(LogError) -> JournalRecovery {
             try JournalRecovery(
                 of: directory.path, among: directories.map(\.handle.path),
-                windowBytes: node.journalMemoryBytes, on: node.world.fileSystem)
+                hadGuard: guarded.contains(directory.id), windowBytes: node.journalMemoryBytes,
+                on: node.world.fileSystem)
         }
         guard let reserve = directory.reserve else { return try attempt() }
-        let recovery = try reserve.withFallback(attempt)
+        let recovery = try reserve.withFallback { () throws(LogError) in
+            do throws(LogError) {
+                return try attempt()
+            } catch {
+                // The replay writes the tails of the previous process, so it first uses the space of these tails.
+                guard error.isNoSpace,
+                    try onDisk({ () throws(FileError) in try reserve.tails.releaseDiskSpace() })
+                else { throw error }
+                return try attempt()
+            }
+        }
         // Free more of the disk reserve, because the replay may have used the space that was freed for opening the
         // logs.
         if directory.isFull, !recovery.restoredLogs.isEmpty {

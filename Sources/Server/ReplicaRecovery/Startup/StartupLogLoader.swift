@@ -117,7 +117,8 @@ package final class StartupLogLoader: Sendable {
         let listed = state.withLock { state in
             directories.filter { state.contents[$0.handle.id] != nil }
         }
-        StartupJournalReplay(of: listed, node: node, now: now) { [self] results in
+        let guarded = state.withLock { Set($0.contents.filter(\.value.hasGuard).keys) }
+        StartupJournalReplay(of: listed, guarded: guarded, node: node, now: now) { [self] results in
             var (journals, replayed) = ([JournalRecovery](), Set<DirectoryID>())
             for (open, result) in results {
                 do throws(LogError) {

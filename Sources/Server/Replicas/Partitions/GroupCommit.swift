@@ -1,5 +1,5 @@
 internal import Bytes
-internal import LogManager
+package import LogManager
 package import LogStorage
 internal import Model
 internal import Ports
@@ -31,15 +31,18 @@ final class GroupCommit {
     /// The state of this event loop's commits in one log directory.
     private final class DirectoryQueue {
         let directory: LogDirectoryHandle
-        let pacedFlusher: PacedFlusher
+        let writeBack: LogWriteBack
         /// The partitions that are queued for a sync.
         var partitions: [Partition] = []
 
         init(_ directory: LogDirectoryHandle, context: ShardContext) {
             self.directory = directory
-            pacedFlusher = PacedFlusher(of: directory, context: context)
+            writeBack = LogWriteBack(of: directory, context: context)
         }
     }
+
+    /// The delay before a partition commits again after the disk had no space for its tail.
+    private static let retryBackoff = Duration.seconds(1)
 
     private var queues: [DirectoryID: DirectoryQueue] = [:]
     private let context: ShardContext
@@ -58,8 +61,8 @@ final class GroupCommit {
     }
 
     /// Returns the component that runs this loop's background flushes in `directory`.
-    func pacedFlusher(of directory: LogDirectoryHandle) -> PacedFlusher {
-        queue(of: directory).pacedFlusher
+    func writeBack(of directory: LogDirectoryHandle) -> LogWriteBack {
+        queue(of: directory).writeBack
     }
 
     /// Queues `partition` so that the next group commit syncs its unsynced records.
@@ -103,6 +106,7 @@ final class GroupCommit {
             direct += journaled.map(\.partition)
         }
         if !direct.isEmpty { commitDirectly(direct, in: directory) }
+        queue.writeBack.commitsStarted()
         // The next iteration reuses the list's memory.
         written.removeAll(keepingCapacity: true)
         if queue.partitions.isEmpty { queue.partitions = written }
@@ -123,7 +127,7 @@ final class GroupCommit {
     private func submit(_ group: [JournaledCommit], bytes: Int, to queue: DirectoryQueue) -> Bool {
         var writer = ByteWriter(capacity: bytes)
         for (partition, log, commit) in group {
-            queue.pacedFlusher.addJournaledLog(of: partition, log)
+            queue.writeBack.addJournaledCommit(of: partition)
             do throws(LogError) {
                 try log.encode(commit, to: &writer)
             } catch {
@@ -164,7 +168,7 @@ final class GroupCommit {
 
     private func commitDirectly(_ partitions: [Partition], in directory: LogDirectoryHandle) {
         var group: [DirectCommit] = []
-        for partition in partitions {
+        for partition in partitions where writeTail(of: partition, in: directory) {
             if let ticket = partition.log.prepareFlush() {
                 group.append((partition, PartitionSyncRequest(partition, partition.log, ticket)))
             } else {
@@ -177,6 +181,22 @@ final class GroupCommit {
         directory.flusher.sync(group.map(\.request.ticket), on: loop) { failure in
             let (commit, group, directory) = bound.take()
             commit.complete(group, directory, failure, began: began)
+        }
+    }
+
+    /// Writes the tail that a direct commit must sync. Returns false if the write has failed. The commit then ends after
+    /// a delay, and the next commit tries again.
+    private func writeTail(of partition: Partition, in directory: LogDirectoryHandle) -> Bool {
+        do throws(LogError) {
+            if partition.log.isOnDisk { try partition.log.writeTail() }
+            return true
+        } catch {
+            partition.flushWriteFailed(error, in: directory)
+            loop.scheduleTimer(at: loop.now + Self.retryBackoff) { [self] in
+                commitEnded(of: partition, in: directory)
+                if !partition.isOffline { add(partition) }
+            }
+            return false
         }
     }
 
@@ -196,6 +216,14 @@ final class GroupCommit {
 }
 
 extension Partition: FlushableReplica {
+    package func flushWriteFailed(_ error: LogError, in directory: LogDirectoryHandle) {
+        guard error.isNoSpace else { return replicaManager.failDirectory(directory, error, name) }
+        // The write of a tail has already used its own part of the disk reserve, so it frees no other part.
+        guard directory.markFull() else { return }
+        context.node.log.error(
+            "diskFull", ["directory": directory.path, "partition": name, "cause": error])
+    }
+
     package func flushCompleted(_ ticket: FlushRequest, of log: PartitionLog) {
         let logStart = log.durableLogStartOffset
         log.flushCompleted(ticket)

@@ -133,18 +133,12 @@ package final class LogMaintenance: LogMaintainer {
         }
     }
 
-    package func flushJournaledLogs(
-        in directory: LogDirectoryHandle, _ done: @escaping (Bool) -> Void
-    ) {
-        replicaManager.groupCommit.pacedFlusher(of: directory).flushJournaledLogs(done)
-    }
-
     /// Checkpoints the logs of one directory. Each directory is checkpointed separately, so a hung disk does not delay
     /// the other directories.
     private func checkpoint(_ partitions: [Partition], in directory: LogDirectoryHandle) {
         let began = context.loop.now
-        let flusher = replicaManager.groupCommit.pacedFlusher(of: directory)
-        flusher.checkpoint(partitions.filter { $0.directory === directory }) { [self] in
+        let writeBack = replicaManager.groupCommit.writeBack(of: directory)
+        writeBack.checkpoint(partitions.filter { $0.directory === directory }) { [self] in
             checkpointing.remove(directory.id)
             guard context.loop.now - began >= LogMaintenanceScheduler.recoveryPointDelay else {
                 return

@@ -53,6 +53,9 @@ extension Partition {
                         + "\(leader.effectiveMinInSync) (min.insync.replicas)."
                 ))
         }
+        // A batch that is acknowledged before it is durable must be in its file, so that it survives `kill -9`.
+        log.tailBudget = acknowledgement == .all ? tailBudget : nil
+        defer { log.tailBudget = nil }
         if let end = part.end { return append(end, of: part, epoch: epoch) }
         let validated: ValidatedBatch
         do throws(BatchRejection) {
@@ -80,6 +83,9 @@ extension Partition {
         }
         return append(validated.batch, of: part, epoch: epoch)
     }
+
+    /// The budget in which the log may keep the batches that this replica acknowledges only when they are durable.
+    private var tailBudget: TailBudget? { settings.flushBeforeAck ? directory.tailBudget : nil }
 
     /// Returns the outcome for a batch that failed validation. Two causes lead to a second attempt.
     private func outcome(of error: BatchRejection, for part: PartitionProduceRequest)
@@ -179,8 +185,10 @@ extension Partition {
                 outcome.baseOffset = result.firstOffset
                 outcome.logAppendTime = result.logAppendTime
                 outcome.logStartOffset = result.logStartOffset
-                tailBatchHandle = replicaManager.tailBatchCache.insert(
-                    batch.bytes, result.firstOffset..<result.lastOffset.next, epoch: epoch)
+                if !log.hasTail {
+                    tailBatchHandle = replicaManager.tailBatchCache.insert(
+                        batch.bytes, result.firstOffset..<result.lastOffset.next, epoch: epoch)
+                }
                 appendedAsLeader(bytes: result.bytes, records: Int(batch.header.recordCount))
                 return .appended(outcome, requiredOffset: result.lastOffset.next)
             case .duplicate(let earlier):
@@ -288,6 +296,8 @@ extension Partition {
             }
             syncIfNeeded()
         }
+        log.tailBudget = tailBudget
+        defer { log.tailBudget = nil }
         _ = try log.append(replicated: records, now: context.loop.wallTime)
         context.metrics.recordReplicationBytesIn(bytes: records.count)
         // No fetch needs waking: consumers wait only for the high watermark, and followers fetch from the leader.

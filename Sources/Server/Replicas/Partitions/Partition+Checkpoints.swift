@@ -30,7 +30,7 @@ extension Partition {
     /// Syncs the log and then requests new checkpoint files, without waiting for the periodic checkpoint. Calls `done`
     /// after the sync.
     package func advanceRecoveryPoint(_ done: @escaping () -> Void) {
-        replicaManager.groupCommit.pacedFlusher(of: directory).checkpoint([self]) { [context] in
+        replicaManager.groupCommit.writeBack(of: directory).checkpointNow(self) { [context] in
             context.controlPlane?.run { $0.requestCheckpoints() }
             done()
         }

@@ -260,9 +260,16 @@ extension Partition {
     /// it.
     package func outgoingChunks(of slice: LogSlice) throws(LogError) -> [OutgoingChunk]? {
         guard !slice.isEmpty else { return [] }
+        if slice.reachesTail {
+            // A response keeps the tail's memory until the client reads it. While responses use much memory, the batches
+            // are therefore written now, and sent from their file.
+            let budget = context.node.responseBudget
+            if budget.used >= budget.copyLimit { try log.writeTail() }
+            return slice.outgoingChunks(verifier(for: slice))
+        }
         guard slice.count > Self.copiedRecordSetBytesMax || replicaManager.mayCopy(slice.count)
         else {
-            return slice.outgoingChunk(verifier(for: slice)).map { [$0] } ?? []
+            return slice.outgoingChunks(verifier(for: slice))
         }
         if let epoch = leader?.leaderEpoch,
             let bytes = replicaManager.tailBatchCache.bytes(
@@ -272,7 +279,7 @@ extension Partition {
         }
         let check = verifier(for: slice)
         guard slice.count <= Self.copiedRecordSetBytesMax else {
-            return slice.outgoingChunk(check).map { [$0] } ?? []
+            return slice.outgoingChunks(check)
         }
         let bytes = try slice.load()
         guard let whole = check.validPrefixLength(bytes) else { return nil }

@@ -9,9 +9,10 @@ internal import ServerCore
 /// then removed the marker, the transaction would stay open in the partition. It would block `read_committed`
 /// consumers, and the producer's next commit marker would commit its aborted records.
 extension Partition {
-    /// True if this replica must sync its log before it acknowledges further records.
+    /// True if this replica must sync its log before it acknowledges further records. A topic that has just disabled
+    /// `flush.before.ack` can still have batches that are only in memory, and that `kill -9` would lose.
     var needsSyncBeforeAck: Bool {
-        settings.flushBeforeAck
+        settings.flushBeforeAck || log.hasUncommittedTail
             || log.hasUnsyncedTransactionMarker
                 && replicaManager.topicSettings.settings(of: InternalTopics.transactions)
                     .flushBeforeAck

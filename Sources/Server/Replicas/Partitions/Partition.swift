@@ -262,6 +262,9 @@ package final class Partition {
         needsSyncBeforeAck ? log.durableEndOffset : log.logEndOffset
     }
 
+    /// The offset up to which this replica may have acknowledged records, including the records of `acks=1` requests.
+    package var acknowledgedEnd: Offset { max(acknowledgeableEnd, uncommittedAckEnd) }
+
     /// Applies a topic configuration change. Changes that weaken a guarantee, such as a lower `min.insync.replicas`,
     /// take effect only after `useNewSettings`.
     func apply(_ settings: TopicSettings) {

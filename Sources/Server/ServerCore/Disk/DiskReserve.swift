@@ -12,6 +12,8 @@ internal import Synchronization
 /// purpose are blocked on that disk until the reserve has been restored.
 ///
 /// If the file system has a fixed number of inodes, each step also holds one inode in the form of an empty file.
+///
+/// A second file holds the space for the logs' tails. Only the writes of tails and the journal's replay may use it.
 public final class DiskReserve: Sendable {
     /// The kinds of writes that may use the reserve, from the least to the most important.
     public enum Purpose: Sendable {
@@ -40,9 +42,13 @@ public final class DiskReserve: Sendable {
     /// The divisor that limits the reserve to a fraction of a small disk.
     static let diskSizeDivisor: Int64 = 16
     static let stepCount: Int64 = 16
+    /// The divisor that limits the tails to a fraction of a small disk.
+    static let diskToTailsRatio: Int64 = 64
 
-    /// The size in bytes of the complete reserve.
+    /// The size in bytes of all steps.
     public let size: Int64
+    /// The budget of the directory's tails, which holds its own disk space.
+    public let tails: TailBudget
     private let path: String
     private let reservesInodes: Bool
     private let fileSystem: any FileSystem
@@ -54,8 +60,10 @@ public final class DiskReserve: Sendable {
 
     /// Computes the size of the disk reserve, and takes over the reserve file that the previous process has left.
     /// Allocates no disk space.
+    ///
+    /// - Parameter tailBytesMax: The memory that the directory's tails may use.
     public init(
-        in directory: String, on fileSystem: any FileSystem,
+        in directory: String, tailBytesMax: Int = 0, on fileSystem: any FileSystem,
         releasing: @escaping @Sendable () -> Void
     ) throws(FileError) {
         path = Self.path(in: directory)
@@ -63,7 +71,11 @@ public final class DiskReserve: Sendable {
         self.releasing = releasing
         reservesInodes = try fileSystem.inodeCounts(at: directory) != nil
         let known = try Self.size(in: directory, on: fileSystem) ?? 0
-        let share = try fileSystem.totalBytes(at: directory) / Self.diskSizeDivisor
+        let diskBytes = try fileSystem.totalBytes(at: directory)
+        tails = try TailBudget(
+            limit: min(tailBytesMax, Int(diskBytes / Self.diskToTailsRatio)),
+            reservedIn: Self.path(in: directory) + "_tails", on: fileSystem, releasing: releasing)
+        let share = diskBytes / Self.diskSizeDivisor
         let step = min(max(share, known, Self.sizeMin), Self.sizeMax) / Self.stepCount
         size = step * Self.stepCount
         heldSteps = Mutex(min(known / step, Self.stepCount))
@@ -85,7 +97,9 @@ public final class DiskReserve: Sendable {
     private var stepSize: Int64 { size / Self.stepCount }
 
     /// The number of free bytes that `allocate` needs to restore the full reserve.
-    public var missingBytes: Int64 { size - heldSteps.withLock { $0 } * stepSize }
+    public var missingBytes: Int64 {
+        size - heldSteps.withLock { $0 } * stepSize + tails.missingDiskBytes
+    }
 
     /// The number of free inodes that `allocate` needs to restore the full reserve.
     public var missingInodes: Int64 {
@@ -115,6 +129,7 @@ public final class DiskReserve: Sendable {
             try file.truncate(to: size)
             steps = Self.stepCount
         }
+        try tails.allocateDiskSpace()
     }
 
     /// Frees one of the `stepCount` equal parts of the reserved disk space. Returns false if `purpose` has already used

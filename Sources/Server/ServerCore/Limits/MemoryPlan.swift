@@ -119,6 +119,11 @@ public struct MemoryPlan: Sendable {
         min(share(32) / max(directoryCount, 1), 16 << 20)
     }
 
+    /// Returns the memory budget in bytes for the tails of one log directory's logs.
+    public func tailBytes(directoryCount: Int) -> Int {
+        share(16, atMost: 64 << 20) / max(directoryCount, 1)
+    }
+
     /// The budget for the offset maps of the log cleaner.
     public var cleanerBytes: Int { share(32) }
 }

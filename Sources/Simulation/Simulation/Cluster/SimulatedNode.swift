@@ -97,6 +97,21 @@ public final class SimulatedNode: @unchecked Sendable {
         }
     }
 
+    /// Writes the entries of a stopped node's journals to their segments, and leaves the journals unchanged.
+    func restoreSegmentsFromJournals() {
+        let fileSystem = SimulatedFileSystem(
+            disk, SimulatedProcess(host: host, time: time, clock: clock))
+        for directory in directories {
+            do throws(LogError) {
+                _ = try JournalRecovery(of: directory, among: directories, on: fileSystem)
+            } catch {
+                timeline.add(
+                    "node \(id.rawValue) cannot restore the segments of \(directory): \(error)")
+            }
+        }
+        disk.writeBack()
+    }
+
     // MARK: Formatting
 
     /// Formats the node's directories, as `storage format` does.

@@ -68,9 +68,9 @@ extension FaultInjector {
     }
 
     private func hang(_ node: SimulatedNode, for length: Duration, _ random: inout PRNG) {
-        // Each log directory has three threads: for fsyncs and checkpoints, for slow work, and for the journal.
-        let thread =
-            1 + 3 * random.nextInt(node.directories.count) + (random.nextInt(3) == 0 ? 2 : 0)
+        // Each log directory has four threads: for fsyncs and checkpoints, for slow work, for the journal, and for the
+        // writes of tails.
+        let thread = 4 * random.nextInt(node.directories.count) + [1, 1, 3, 4][random.nextInt(4)]
         markForRestart(node)
         node.disk.hang(thread: thread, for: length)
         cluster.timeline.add("thread \(thread) of node \(node.id.rawValue)'s disk hangs")

@@ -21,9 +21,14 @@ extension FaultInjector {
             fault == .journalDamage
             ? node.directories.map { "\($0)/\(JournalFile.name)" } : manifestPaths(on: node)
         let existing = candidates.filter { node.disk.bytes(of: $0)?.isEmpty == false }
-        guard !existing.isEmpty else { return false }
+        // A full disk has no space for the journal's entries.
+        guard !existing.isEmpty, fault != .journalDamage || !node.disk.isFull else { return false }
         let paths = cluster.shuffled(existing).prefix(cluster.randomInt(1...existing.count))
-        restart(node) { for path in paths { damage(path, on: node) } }
+        restart(node) {
+            // The journal is the only local copy of the tails. `logEndLoss` covers a replica that loses records.
+            if fault == .journalDamage { node.restoreSegmentsFromJournals() }
+            for path in paths { damage(path, on: node) }
+        }
         return true
     }
 
@@ -92,7 +97,7 @@ extension FaultInjector {
     }
 
     /// Kills a broker, lets the kernel write its page cache to the disk, calls `damage`, and starts the broker again.
-    /// The segments then have every record, so a damaged manifest or journal must not lose any record.
+    /// The segments and the journal then have every acknowledged record, so a damaged manifest must not lose any record.
     private func restart(_ node: SimulatedNode, after damage: () -> Void) {
         node.kill()
         node.disk.writeBack()

@@ -1,0 +1,60 @@
+internal import Bytes
+internal import Journaling
+internal import Model
+internal import Ports
+
+/// The replay of journal entries into a log that has lost its manifest (decision 0509). After `kill -9`, these entries
+/// may be the only copy of the log's newest records.
+///
+/// Without the manifest, nothing proves that the entries belong to this log. The replay therefore changes no existing
+/// byte, and appends an entry only if that entry continues the log's last segment exactly.
+struct LastSegmentReplay {
+    let directory: String
+    /// The path of the log's last segment.
+    let segmentPath: String
+    private let segment: Offset
+    private let fileSystem: any FileSystem
+    /// The offset after the last appended entry, or nil if the segment has lacked no entry so far.
+    private(set) var end: Offset?
+    /// True once an entry has contradicted the log.
+    private var hasStopped = false
+
+    /// Returns nil if the log at `directory` has no segment.
+    init?(in directory: String, on fileSystem: any FileSystem) throws(LogError) {
+        let names = try onDisk { () throws(FileError) in try fileSystem.list(directory) }
+            .compactMap { SegmentFileName($0.name) }.filter { $0.kind == .log }
+        guard let last = names.max(by: { $0.offset < $1.offset }) else { return nil }
+        self.directory = directory
+        self.fileSystem = fileSystem
+        segment = last.offset
+        segmentPath = PathName.join(directory, last.description)
+    }
+
+    /// Compares the next entry with the segment, and appends the bytes that the segment lacks. Blocks on disk I/O.
+    mutating func add(_ entry: JournalEntry) throws(LogError) {
+        guard !hasStopped, entry.segment == segment else { return }
+        let (path, fileSystem, position) = (segmentPath, fileSystem, Int64(entry.position))
+        let file = try onDisk { () throws(FileError) in try fileSystem.open(path, .readWrite) }
+        defer { file.close() }
+        let present = try onDisk { () throws(FileError) in
+            try file.read(at: position, count: entry.batches.count)
+        }
+        if !present.isEmpty {
+            hasStopped = present != entry.batches[0..<present.count]
+        } else if try file.sizeOnDisk() == position {
+            hasStopped = try !logEnds(at: entry.offsets.lowerBound)
+        } else {
+            hasStopped = true
+        }
+        guard !hasStopped, present.count < entry.batches.count else { return }
+        try onDisk { () throws(FileError) in try file.write([entry.batches], at: position) }
+        end = entry.offsets.upperBound
+    }
+
+    private func logEnds(at offset: Offset) throws(LogError) -> Bool {
+        if let end { return end == offset }
+        let log = try ReadOnlyLog(in: directory, on: fileSystem)
+        guard try log.reaches(offset) else { return false }
+        return try !log.reaches(offset.next)
+    }
+}

@@ -1,0 +1,32 @@
+public import Bytes
+internal import Journaling
+internal import Model
+internal import Ports
+
+/// The small batches that a log keeps in memory, while the journal makes them durable (decision 0509).
+extension PartitionLog {
+    /// True if the active segment's file may lack the newest batches.
+    public var hasTail: Bool { active.buffered != nil }
+
+    /// True if the end of the process could lose batches, because they are neither in a file nor durable.
+    public var hasUncommittedTail: Bool { hasTail && durableOffset < logEndOffset }
+
+    /// True if the owner must flush the log at once, so that its tail does not reach its size limit.
+    public var hasLargeTail: Bool { active.hasLargeTail }
+
+    /// The bytes of the tail, for external invariant checkers. Each element has whole batches.
+    public var tailPieces: [SharedBytes] {
+        active.buffered?.tail.pieces(in: 0..<active.size) ?? []
+    }
+
+    /// Writes the tail to the active segment's file. If this method throws, the tail stays. Blocks on disk I/O.
+    public func writeTail() throws(LogError) { try active.writeTail() }
+
+    /// Returns `tailBudget` if the next commit can still use the journal after an append of `count` bytes.
+    func tailBudget(forAppending count: Int) -> TailBudget? {
+        guard let tailBudget, fileSystem.descriptorPressure == .ample else { return nil }
+        let (committed, segment) = (committedPoint, active)
+        let start = committed.segment == segment.baseOffset ? committed.position : 0
+        return segment.size - start + count < JournalState.commitBytesLimit ? tailBudget : nil
+    }
+}

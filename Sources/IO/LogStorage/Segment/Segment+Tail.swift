@@ -1,0 +1,79 @@
+internal import Bytes
+internal import Ports
+
+/// A segment's tail together with its writer. The object returns the tail's cost to the budget when it is released.
+final class BufferedTail {
+    fileprivate(set) var tail: SegmentTail
+    fileprivate let writer: TailWriter
+    /// The byte position up to which flush requests cover the tail.
+    fileprivate var requestedEnd: Int
+
+    fileprivate init(_ tail: SegmentTail, _ writer: TailWriter) {
+        self.tail = tail
+        self.writer = writer
+        requestedEnd = tail.start
+    }
+
+    deinit { writer.budget.release(tail.cost) }
+
+    var snapshot: SegmentSnapshot { SegmentSnapshot(tail, writer) }
+}
+
+/// The batches that an active segment keeps in memory until a flush writes them (decision 0509).
+extension Segment {
+    /// The number of bytes that the file is known to have. The tail has the remaining bytes.
+    var writtenSize: Int { buffered?.tail.start ?? size }
+
+    /// True if the tail has so many bytes without a flush request that it must be flushed at once.
+    var hasLargeTail: Bool {
+        buffered.map { $0.tail.end - $0.requestedEnd >= SegmentTail.urgentSize } ?? false
+    }
+
+    /// Appends `bytes` to the tail. Returns false if the tail or the budget is too full.
+    func buffer(_ bytes: SharedBytes, for file: any File, in budget: TailBudget) -> Bool {
+        guard size - writtenSize + bytes.count <= SegmentTail.sizeMax else { return false }
+        let target =
+            buffered
+            ?? BufferedTail(
+                SegmentTail(at: size), TailWriter(file, writtenEnd: size, budget: budget))
+        guard target.writer.budget.reserve(target.tail.cost(ofAppending: bytes.count)) else {
+            return false
+        }
+        target.tail.append(bytes)
+        buffered = target
+        return true
+    }
+
+    /// Returns the tail for a flush request, or nil if the segment has no tail.
+    func tailForFlush() -> SegmentSnapshot? {
+        buffered?.requestedEnd = size
+        return buffered?.snapshot
+    }
+
+    /// Writes the whole tail on the calling thread. If this method throws, the tail stays. Blocks on disk I/O.
+    func writeTail() throws(LogError) {
+        guard let buffered else { return }
+        try onDisk { () throws(FileError) in try buffered.writer.write(buffered.tail) }
+        self.buffered = nil
+    }
+
+    /// Frees the part of the tail that a flush has written.
+    func trimTail() {
+        guard let buffered else { return }
+        let cost = buffered.tail.cost
+        buffered.tail.removePieces(upTo: buffered.writer.writtenEnd)
+        buffered.writer.budget.release(cost - buffered.tail.cost)
+        if buffered.tail.isEmpty { self.buffered = nil }
+    }
+
+    /// Drops the tail of a closed log that no longer needs its records.
+    func discardTail() { buffered.take()?.writer.cancel() }
+
+    /// Returns the bytes in `range` from the file, the tail or both.
+    func bytes(in range: Range<Int>) throws(LogError) -> SharedBytes {
+        if let buffered, range.lowerBound >= buffered.tail.start {
+            return SharedBytes(joining: buffered.tail.pieces(in: range))
+        }
+        return try file().readExactly(at: Int64(range.lowerBound), count: range.count)
+    }
+}

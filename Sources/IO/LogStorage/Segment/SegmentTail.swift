@@ -1,0 +1,61 @@
+internal import Bytes
+internal import Model
+
+/// The batches at the end of an active segment that are in memory, and may be missing from the segment's file
+/// (decision 0509). The tail holds one immutable *piece* for each append, so a read can share the pieces.
+struct SegmentTail: Sendable {
+    /// The size in bytes that a tail may not exceed.
+    static let sizeMax = 2 << 20
+    /// The number of bytes from which a tail is flushed at once.
+    static let urgentSize = 1 << 20
+    /// The memory that a piece needs beside its bytes.
+    private static let pieceOverhead = 80
+    /// The disk space that a tail needs beside its bytes, because a file grows by whole blocks.
+    private static let blockSize = 4_096
+
+    /// The byte position in the segment at which the tail starts. The segment's file has all earlier bytes.
+    private(set) var start: Int
+    /// The pieces, each with the byte position at which it ends.
+    private var pieces: [(end: Int, bytes: SharedBytes)] = []
+
+    init(at start: Int) { self.start = start }
+
+    var end: Int { pieces.last?.end ?? start }
+    var isEmpty: Bool { pieces.isEmpty }
+
+    /// The number of bytes with which the tail counts against its `TailBudget`.
+    var cost: Int {
+        isEmpty ? 0 : Self.blockSize + end - start + pieces.count * Self.pieceOverhead
+    }
+
+    /// Returns the amount by which `cost` rises with an append of `count` bytes.
+    func cost(ofAppending count: Int) -> Int {
+        (isEmpty ? Self.blockSize : 0) + count + Self.pieceOverhead
+    }
+
+    /// Appends a copy of `bytes`, because `bytes` is usually a slice of a large request or response.
+    mutating func append(_ bytes: SharedBytes) {
+        pieces.append((end + bytes.count, bytes.detached()))
+    }
+
+    /// Removes the pieces that end at or below `position`.
+    mutating func removePieces(upTo position: Int) {
+        let count = pieces.firstIndexAfter { $0.end > position }
+        guard count > 0 else { return }
+        start = pieces[count - 1].end
+        pieces.removeFirst(count)
+    }
+
+    /// Returns the bytes of the tail that lie in a byte range of the segment, without copying them.
+    func pieces(in range: Range<Int>) -> [SharedBytes] {
+        var found: [SharedBytes] = []
+        guard !range.isEmpty else { return found }
+        for (end, bytes) in pieces[pieces.firstIndexAfter { $0.end > range.lowerBound }...] {
+            let begin = end - bytes.count
+            guard begin < range.upperBound else { break }
+            found.append(
+                bytes[max(range.lowerBound, begin) - begin..<min(range.upperBound, end) - begin])
+        }
+        return found
+    }
+}

@@ -1,0 +1,87 @@
+public import Ports
+internal import Synchronization
+
+/// The memory budget for the tails of one log directory's logs, together with the disk space that is reserved for these
+/// tails (decision 0509). Acknowledged batches in a tail have no disk blocks yet, and other writers can fill the disk at
+/// any time. The budget therefore admits batches only while its file holds as much space as the budget has bytes.
+///
+/// All methods are thread-safe.
+public final class TailBudget: Sendable {
+    /// The number of bytes that all tails together may use.
+    public let limit: Int
+    private let path: String
+    private let fileSystem: any FileSystem
+    /// Called before the disk space is released, to stop other writers from using it.
+    private let releasing: @Sendable () -> Void
+    private let used = Atomic(0)
+    private let isAllocated = Atomic(false)
+    /// The number of bytes that the file holds. The lock also orders the changes of the file.
+    private let heldBytes: Mutex<Int64>
+
+    /// Adopts the file at `path`, if a previous process has left it. Allocates nothing.
+    public init(
+        limit: Int, reservedIn path: String, on fileSystem: any FileSystem,
+        releasing: @escaping @Sendable () -> Void
+    ) throws(FileError) {
+        self.limit = limit
+        self.path = path
+        self.fileSystem = fileSystem
+        self.releasing = releasing
+        heldBytes = Mutex(fileSystem.exists(path) ? try fileSystem.open(path, .read).size() : 0)
+    }
+
+    // MARK: Memory
+
+    public var usedBytes: Int { used.load(ordering: .relaxed) }
+
+    public var usedFraction: Double { Double(usedBytes) / Double(max(limit, 1)) }
+
+    /// Counts `bytes` against the budget. Returns false if they do not fit, or if the disk space is not reserved.
+    func reserve(_ bytes: Int) -> Bool {
+        guard isAllocated.load(ordering: .relaxed) else { return false }
+        var current = usedBytes
+        while current + bytes <= limit {
+            let (isExchanged, found) = used.compareExchange(
+                expected: current, desired: current + bytes, ordering: .relaxed)
+            if isExchanged { return true }
+            current = found
+        }
+        return false
+    }
+
+    func release(_ bytes: Int) { used.subtract(bytes, ordering: .relaxed) }
+
+    // MARK: Disk space
+
+    /// The free space that `allocateDiskSpace` needs.
+    public var missingDiskBytes: Int64 { max(0, Int64(limit) - heldBytes.withLock { $0 }) }
+
+    /// Reserves the disk space. Blocks on disk I/O. Throws `noSpace` if the disk is full.
+    public func allocateDiskSpace() throws(FileError) {
+        try heldBytes.withLock { held throws(FileError) in
+            guard limit > 0 || held > 0 else { return }
+            let file = try fileSystem.open(path, .create)
+            defer { file.close() }
+            try file.preallocate(upTo: Int64(limit))
+            // Set the file length, from which the next startup determines how much space the file holds.
+            try file.truncate(to: Int64(limit))
+            held = Int64(limit)
+            isAllocated.store(true, ordering: .relaxed)
+        }
+    }
+
+    /// Frees the disk space, because the write of a tail or the journal's replay has found no space. Returns false if
+    /// no space was reserved. Blocks on disk I/O.
+    @discardableResult
+    public func releaseDiskSpace() throws(FileError) -> Bool {
+        try heldBytes.withLock { held throws(FileError) in
+            guard held > 0 else { return false }
+            isAllocated.store(false, ordering: .relaxed)
+            releasing()
+            // An operator may already have removed the file.
+            if fileSystem.exists(path) { try fileSystem.open(path, .replace).close() }
+            held = 0
+            return true
+        }
+    }
+}

@@ -1,0 +1,93 @@
+internal import Bytes
+internal import Ports
+internal import Synchronization
+
+/// The writer of one segment's tail, which the log's event loop shares with the flushes in flight.
+///
+/// Its lock orders their writes, and is never held during a sync. Before the loop changes the file in any other way, it
+/// writes the whole tail or cancels the writer. A flush that runs later then has nothing left to write.
+final class TailWriter: Sendable {
+    let file: any File
+    let budget: TailBudget
+    private let isCancelled = Mutex(false)
+    private let written: Atomic<Int>
+
+    init(_ file: any File, writtenEnd: Int, budget: TailBudget) {
+        self.file = file
+        self.budget = budget
+        written = Atomic(writtenEnd)
+    }
+
+    /// The byte position up to which the file has the segment's batches. Reading it never blocks.
+    var writtenEnd: Int { written.load(ordering: .acquiring) }
+
+    /// Writes the part of `tail` that the file lacks. On a full disk, the write uses the budget's disk space. Blocks on
+    /// disk I/O.
+    ///
+    /// A failed write needs no undoing, because it can leave only bytes that the next attempt writes again.
+    func write(_ tail: SegmentTail) throws(FileError) {
+        try isCancelled.withLock { isCancelled throws(FileError) in
+            let start = writtenEnd
+            guard !isCancelled, start < tail.end else { return }
+            precondition(tail.start <= start, "a tail must continue its file")
+            let pieces = tail.pieces(in: start..<tail.end)
+            do throws(FileError) {
+                try file.write(pieces, at: Int64(start))
+            } catch {
+                guard error.kind == .noSpace else { throw error }
+                try budget.releaseDiskSpace()
+                try file.write(pieces, at: Int64(start))
+            }
+            written.store(tail.end, ordering: .releasing)
+        }
+    }
+
+    /// Waits for the write in progress, and prevents all later writes.
+    func cancel() { isCancelled.withLock { $0 = true } }
+}
+
+/// An immutable view of a segment that consists of the segment's file and its tail. Any thread can read the view.
+final class SegmentSnapshot: File {
+    let tail: SegmentTail
+    let writer: TailWriter
+
+    init(_ tail: SegmentTail, _ writer: TailWriter) {
+        self.tail = tail
+        self.writer = writer
+    }
+
+    var path: String { writer.file.path }
+
+    /// True if the file has all bytes of this view.
+    var isWritten: Bool { writer.writtenEnd >= tail.end }
+
+    func size() -> Int64 { Int64(tail.end) }
+
+    func read(at offset: Int64, count: Int) throws(FileError) -> SharedBytes {
+        let range = Int(offset)..<Int(offset) + count
+        let fileBytes = min(count, tail.start - range.lowerBound)
+        guard fileBytes > 0 else { return SharedBytes(joining: tail.pieces(in: range)) }
+        let prefix = try writer.file.read(at: offset, count: fileBytes)
+        guard prefix.count == fileBytes else { return prefix }
+        return SharedBytes(joining: [prefix] + tail.pieces(in: range))
+    }
+
+    func isResident(at offset: Int64, count: Int) -> Bool {
+        let fileBytes = min(count, tail.start - Int(offset))
+        return fileBytes <= 0 || writer.file.isResident(at: offset, count: fileBytes)
+    }
+
+    func markVerified(_ range: Range<Int64>) {
+        writer.file.markVerified(range.clamped(to: 0..<Int64(tail.start)))
+    }
+
+    func write(_ parts: [SharedBytes], at offset: Int64) { Self.rejectChange() }
+    func truncate(to size: Int64) { Self.rejectChange() }
+    func preallocate(upTo size: Int64) { Self.rejectChange() }
+    func sync() { Self.rejectChange() }
+    func close() { Self.rejectChange() }
+
+    private static func rejectChange() -> Never {
+        preconditionFailure("a segment's tail must be written before its file is changed")
+    }
+}

@@ -1,0 +1,314 @@
+internal import LogStorage
+internal import Model
+internal import Ports
+package import ServerCore
+
+/// The background flushes of one event loop's logs in one log directory: checkpoints, and the flushes that let the
+/// journal release its groups (decision 0509). The directory's `WriteBackScheduler` decides when a log is flushed.
+///
+/// A flush has four steps, none of which runs on the event loop. The directory's writer writes the tail, and its flusher
+/// syncs the segments. The writer then writes the manifest's new claim, and the flusher syncs the manifest.
+package final class LogWriteBack {
+    /// One entry of the directory's queue.
+    private final class Job {
+        let id: WriteBackScheduler.EntryID
+        let replica: any FlushableReplica
+        let log: PartitionLog
+        var retainsJournal = false
+        var isUrgent = false
+        /// The completions of the requested checkpoints. The flush is a checkpoint if the list is not empty.
+        var checkpointWaiters: [() -> Void] = []
+
+        init(_ id: WriteBackScheduler.EntryID, _ replica: any FlushableReplica) {
+            self.id = id
+            self.replica = replica
+            log = replica.log
+        }
+    }
+
+    private typealias Flush = (job: Job, request: PartitionSyncRequest)
+
+    /// The longest time that the preparation of flushes may occupy the event loop at once.
+    private static let timeSlice = Duration.milliseconds(2)
+    /// The size of a batch while file descriptors are almost exhausted. Each checkpoint may open three files before it
+    /// closes any.
+    private static let batchSizeWhenExhausted = 4
+
+    private let directory: LogDirectoryHandle
+    private let context: ShardContext
+    private var loop: any EventLoop { context.loop }
+    private var scheduler: WriteBackScheduler { directory.writeBack }
+    private var ownerNumber = 0
+    private var jobCount = 0
+    private var jobs: [Int: Job] = [:]
+    /// The job of each log whose flush has not begun, and which therefore also covers the log's next commit.
+    private var waitingJobs: [ObjectIdentifier: Job] = [:]
+    /// The job of each log that has a checkpoint in flight. A log has at most one checkpoint in flight.
+    private var runningCheckpoints: [ObjectIdentifier: Job] = [:]
+    private var lastCommit = Instant.zero
+
+    package init(of directory: LogDirectoryHandle, context: ShardContext) {
+        self.directory = directory
+        self.context = context
+        ownerNumber = directory.writeBack.register(LoopBound(self, on: context.loop))
+    }
+
+    // MARK: Requests
+
+    /// Queues a flush of the replica's log. Call this before the log's commit is submitted to the journal.
+    package func addJournaledCommit(of replica: any FlushableReplica) {
+        let job = waitingJob(of: replica)
+        if !job.retainsJournal {
+            job.retainsJournal = true
+            directory.flusher.addDeferredFiles(1)
+            scheduler.add(job.id, for: .journaledCommit, now: loop.now)
+        }
+        if !job.isUrgent, job.log.hasLargeTail {
+            job.isUrgent = true
+            scheduler.add(job.id, for: .urgent, now: loop.now)
+        }
+    }
+
+    /// Adapts the pace after this event loop has started commits in the directory.
+    package func commitsStarted() {
+        lastCommit = loop.now
+        advance()
+    }
+
+    /// Checkpoints one log without waiting for the other logs of the queue.
+    package func checkpointNow(_ replica: any FlushableReplica, _ done: @escaping () -> Void) {
+        addCheckpoint(of: replica, for: .urgent, done)
+        advance()
+    }
+
+    /// Checkpoints the logs of `replicas`, so that recovery does not have to validate them. Only the logs that have
+    /// changed enter the queue.
+    package func checkpoint(_ replicas: [any FlushableReplica], _ done: @escaping () -> Void) {
+        var remaining = replicas.count + 1
+        let ended = {
+            remaining -= 1
+            if remaining == 0 { done() }
+        }
+        queueCheckpoints(of: replicas[...], ended)
+        ended()
+    }
+
+    private func queueCheckpoints(
+        of replicas: ArraySlice<any FlushableReplica>, _ ended: @escaping () -> Void
+    ) {
+        var (rest, began) = (replicas, loop.clock)
+        while loop.clock - began <= Self.timeSlice, let replica = rest.popFirst() {
+            // The preparation for an unchanged log checks its manifest and releases its files.
+            if replica.log.needsCheckpoint || prepareCheckpoint(of: replica) != nil {
+                addCheckpoint(of: replica, for: .checkpoint, ended)
+            } else {
+                ended()
+            }
+        }
+        advance()
+        guard !rest.isEmpty else { return }
+        LoopBound((self, rest, ended), on: loop).post { $0.0.queueCheckpoints(of: $0.1, $0.2) }
+    }
+
+    private func addCheckpoint(
+        of replica: any FlushableReplica, for reason: WriteBackScheduler.Queue.Reason,
+        _ done: @escaping () -> Void
+    ) {
+        let job = waitingJob(of: replica)
+        job.checkpointWaiters.append(done)
+        scheduler.add(job.id, for: reason, now: loop.now)
+    }
+
+    private func waitingJob(of replica: any FlushableReplica) -> Job {
+        if let job = waitingJobs[ObjectIdentifier(replica.log)] { return job }
+        jobCount += 1
+        let job = Job(WriteBackScheduler.EntryID(owner: ownerNumber, number: jobCount), replica)
+        (jobs[jobCount], waitingJobs[ObjectIdentifier(job.log)]) = (job, job)
+        return job
+    }
+
+    /// Starts the flushes that are due on any event loop, and schedules the timer for the next flushes.
+    func advance(firedTimer: Instant? = nil) {
+        let (tails, descriptors) = (
+            directory.reserve?.tails, context.node.world.fileSystem.descriptorPressure
+        )
+        var load = WriteBackScheduler.Queue.Load(
+            pressure: tails?.usedFraction ?? 0, lastCommit: lastCommit)
+        load.isScarce =
+            descriptors > .ample || directory.isFull || directory.isLowOnSpace && load.pressure > 0
+        if descriptors >= .rejectingAllConnections {
+            load.batchSizeMax = Self.batchSizeWhenExhausted
+        }
+        let now = max(loop.clock, firedTimer ?? .zero)
+        guard let time = scheduler.advance(under: load, firedTimer: firedTimer, now: now) else {
+            return
+        }
+        loop.scheduleTimer(at: time) { self.advance(firedTimer: time) }
+    }
+
+    // MARK: Flushes
+
+    /// Flushes the logs of the jobs that the scheduler has selected.
+    func flush(_ numbers: ArraySlice<Int>) {
+        var (rest, began) = (numbers, loop.clock)
+        var (flushes, finished) = ([Flush](), [Job]())
+        while loop.clock - began <= Self.timeSlice, let number = rest.popFirst() {
+            guard let job = jobs[number] else {
+                preconditionFailure("each entry of the queue must have a job")
+            }
+            let key = ObjectIdentifier(job.log)
+            if waitingJobs[key] === job { waitingJobs[key] = nil }
+            if job.retainsJournal { directory.flusher.addDeferredFiles(-1) }
+            if isCheckpoint(job), runningCheckpoints[key] != nil {
+                requeue(job, for: .retry)
+            } else if var ticket = prepareFlush(of: job) {
+                ticket.defersManifestWrite = true
+                flushes.append((job, PartitionSyncRequest(job.replica, job.log, ticket)))
+            } else if job.retainsJournal, job.log.hasUnsyncedCommits, !directory.isOffline {
+                // The broker is stopping, and has not finished closing the log.
+                requeue(job, for: .retry)
+            } else {
+                finished.append(job)
+            }
+        }
+        if !flushes.isEmpty { writeTails(of: flushes) }
+        // Continue in a later iteration, so that a long series of logs without changes does not recurse.
+        LoopBound((self, finished, rest), on: loop).post { writeBack, finished, rest in
+            writeBack.finish(finished)
+            if !rest.isEmpty { writeBack.flush(rest) }
+        }
+    }
+
+    private func isCheckpoint(_ job: Job) -> Bool {
+        !job.checkpointWaiters.isEmpty && job.replica.log === job.log && !job.replica.isOffline
+    }
+
+    private func prepareFlush(of job: Job) -> FlushRequest? {
+        if isCheckpoint(job), let request = prepareCheckpoint(of: job.replica) {
+            runningCheckpoints[ObjectIdentifier(job.log)] = job
+            return request
+        }
+        return job.retainsJournal && !directory.isOffline ? job.log.prepareWriteBack() : nil
+    }
+
+    /// Returns the flush that a checkpoint needs, or nil if it needs no flush or has failed.
+    private func prepareCheckpoint(of replica: any FlushableReplica) -> FlushRequest? {
+        guard !directory.isOffline, !replica.isOffline, replica.directory === directory else {
+            return nil
+        }
+        do throws(LogError) {
+            return try replica.log.prepareCheckpoint()
+        } catch {
+            replica.storageFailed(error)
+            return nil
+        }
+    }
+
+    private func writeTails(of flushes: [Flush]) {
+        let tickets = flushes.map(\.request.ticket)
+        guard tickets.contains(where: \.hasTail) else { return syncSegments(of: flushes) }
+        let bound = LoopBound((self, flushes), on: loop)
+        directory.writer.perform {
+            let failures = tickets.map { ticket -> FileError? in
+                do throws(FileError) {
+                    try ticket.writeTail()
+                    return nil
+                } catch {
+                    return error
+                }
+            }
+            bound.post { writeBack, flushes in writeBack.tailsWritten(of: flushes, failures) }
+        }
+    }
+
+    private func tailsWritten(of flushes: [Flush], _ failures: [FileError?]) {
+        var written: [Flush] = []
+        for (flush, failure) in zip(flushes, failures) {
+            guard let failure else {
+                written.append(flush)
+                continue
+            }
+            flush.job.replica.flushWriteFailed(.file(failure), in: directory)
+            // A checkpoint pass does not wait for disk space.
+            let waiters = exchange(&flush.job.checkpointWaiters, with: [])
+            requeue(flush.job, for: .retry)
+            for done in waiters { done() }
+        }
+        if written.isEmpty { advance() } else { syncSegments(of: written) }
+    }
+
+    private func syncSegments(of flushes: [Flush]) {
+        let bound = LoopBound((self, flushes), on: loop)
+        directory.flusher.sync(flushes.map(\.request.ticket), on: loop) { failure in
+            let (writeBack, flushes) = bound.take()
+            let jobs = flushes.map(\.job)
+            let requests = flushes.map(\.request)
+            if PartitionSyncRequest.complete(requests, failure, in: writeBack.directory) {
+                return writeBack.writeManifests(of: jobs)
+            }
+            // The sync has failed because one of the logs was renamed.
+            for job in jobs { writeBack.requeue(job, for: .urgent) }
+            writeBack.advance()
+        }
+    }
+
+    private func writeManifests(of jobs: [Job]) {
+        let updates = directory.isOffline ? [] : jobs.compactMap(\.log.manifestUpdate)
+        guard !updates.isEmpty else { return finish(jobs) }
+        let bound = LoopBound((self, jobs), on: loop)
+        directory.writer.perform {
+            var (syncs, failure) = ([ManifestSync](), LogError?.none)
+            for update in updates {
+                do throws(LogError) {
+                    if let sync = try update.write() { syncs.append(sync) }
+                } catch {
+                    // No record depends on the claim, and the log's next flush repeats the write.
+                    if !error.isNotFound, !error.isResourceShortage { failure = error }
+                }
+            }
+            bound.post { [syncs, failure] writeBack, jobs in
+                if let failure {
+                    jobs[0].replica.flushWriteFailed(failure, in: writeBack.directory)
+                }
+                writeBack.syncManifests(syncs, of: jobs)
+            }
+        }
+    }
+
+    private func syncManifests(_ syncs: [ManifestSync], of jobs: [Job]) {
+        guard !syncs.isEmpty, !directory.isOffline else { return finish(jobs) }
+        let bound = LoopBound((self, jobs), on: loop)
+        directory.flusher.sync([], paths: syncs.flatMap(\.paths), on: loop) { failure in
+            let (writeBack, jobs) = bound.take()
+            if failure == nil { for sync in syncs { sync.completed() } }
+            // Ignore a missing manifest, because its log was renamed. No record depends on this sync for durability.
+            if let failure, failure.kind != .notFound {
+                jobs[0].replica.syncFailed(failure, in: writeBack.directory)
+            }
+            writeBack.finish(jobs)
+        }
+    }
+
+    /// Returns a job to the queue. The journal still retains the job's groups.
+    private func requeue(_ job: Job, for reason: WriteBackScheduler.Queue.Reason) {
+        let key = ObjectIdentifier(job.log)
+        if runningCheckpoints[key] === job { runningCheckpoints[key] = nil }
+        if waitingJobs[key] == nil { waitingJobs[key] = job }
+        if job.retainsJournal { directory.flusher.addDeferredFiles(1) }
+        scheduler.flushFailed(job.id, waitingFor: reason, now: loop.clock)
+    }
+
+    /// Removes the jobs whose logs are flushed, or whose directory has failed.
+    private func finish(_ finished: [Job]) {
+        // A failed directory must release no group, and the failing thread may not have closed the journal yet.
+        if directory.isOffline { directory.journal?.close() }
+        for job in finished {
+            let key = ObjectIdentifier(job.log)
+            if runningCheckpoints[key] === job { runningCheckpoints[key] = nil }
+            jobs[job.id.number] = nil
+        }
+        if !finished.isEmpty { scheduler.flushesSucceeded(finished.map(\.id), on: loop) }
+        for done in finished.flatMap(\.checkpointWaiters) { done() }
+        advance()
+    }
+}
