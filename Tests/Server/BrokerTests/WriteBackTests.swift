@@ -14,7 +14,9 @@ import Testing
 struct WriteBackTests {
     @Test func `the event loop writes no file for a small commit and its write-back`() throws {
         let broker = try JournaledBroker()
-        let threads = [broker.journalFlusher, try #require(broker.handle.writer as? VirtualFlusher)]
+        let threads = [
+            broker.journalFlusher, try #require(broker.handle.writer as? VirtualFlusher),
+        ]
         broker.disk.fault = { operation, _ in
             operation == "write" && !threads.contains(where: \.isWorking) ? .failed : nil
         }
@@ -29,7 +31,8 @@ struct WriteBackTests {
     }
 
     @Test(arguments: [true, false])
-    func `a crash at any step of the write-back keeps the acknowledged records`(isKill: Bool) throws {
+    func `a crash at any step of the write-back keeps the acknowledged records`(isKill: Bool) throws
+    {
         for steps in 0..<10 {
             let broker = try JournaledBroker()
             for value in ["first", "second"] { try broker.write(value) }
@@ -109,7 +112,8 @@ struct WriteBackTests {
         #expect(try broker.recover().log.logEndOffset == 2)
     }
 
-    @Test func `a failed write of a tail takes the directory offline and releases no group`() throws {
+    @Test func `a failed write of a tail takes the directory offline and releases no group`() throws
+    {
         let broker = try JournaledBroker()
         try broker.write()
         broker.disk.fault = { operation, path in
@@ -117,6 +121,40 @@ struct WriteBackTests {
         }
         broker.loop.run(.seconds(5))
         #expect(broker.handle.isOffline && broker.handle.journal?.liveBytes == 4_096)
+    }
+
+    /// A checkpoint between the preparation and the truncation claims the removed batches again.
+    @Test(arguments: [true, false])
+    func `a prepared truncation syncs on the event loop only if the log has changed`(
+        isCheckpointed: Bool
+    ) throws {
+        let broker = try JournaledBroker()
+        for value in ["kept", "removed"] { try broker.write(value) }
+        let (flusher, log) = (try #require(broker.handle.flusher as? VirtualFlusher), broker.log)
+        var (loopSyncs, isTruncated) = (0, false)
+        broker.disk.onSync = { if !flusher.isWorking { loopSyncs += 1 } }
+        try broker.partition.prepareTruncation(to: 2) { () throws(LogError) in
+            if isCheckpointed { try log.flush() }
+            loopSyncs = 0
+            isTruncated = try log.truncate(to: 2, now: 0)
+        }
+        #expect(loopSyncs == 0 && log.logEndOffset == 3)
+        broker.loop.run(.zero) { isTruncated }
+        #expect(isTruncated && loopSyncs == (isCheckpointed ? 1 : 0))
+        broker.disk.crash(keepEverything: true)
+        #expect(try broker.recover().log.health.isWhole && broker.values() == ["kept"])
+    }
+
+    @Test func `a replica that becomes the leader before its truncation keeps all records`() throws
+    {
+        let broker = try JournaledBroker()
+        for value in ["first", "second"] { try broker.write(value) }
+        try broker.partition.prepareTruncation(to: 2) {}
+        broker.loop.run(.zero)
+        for value in ["third", "fourth"] { try broker.write(value) }
+        broker.disk.crash()
+        #expect(try broker.recover().log.health.isWhole)
+        #expect(try broker.values() == ["first", "second", "third", "fourth"])
     }
 
     @Test func `a tail of one mebibyte is flushed at once`() throws {

@@ -79,6 +79,8 @@ struct FlushState {
     var generation = 0
     /// True if a log truncation may not have been synced yet, including one that a killed process left behind.
     var isTruncationUnsynced = false
+    /// The truncation for which the manifest has already withdrawn its claims.
+    var preparedTruncation: PreparedTruncation?
     /// True if the `partition.metadata` file may not have been synced yet, including one that a killed process wrote.
     var isTopicIDUnsynced = false
     /// Counts file creations, renames and removals in the log's directory. `directorySynced` counts the durable ones.

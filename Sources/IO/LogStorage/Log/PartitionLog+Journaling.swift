@@ -143,6 +143,10 @@ public struct ManifestUpdate: Sendable {
     /// the manifest, or nil if its head is durable. Blocks on disk I/O.
     public func write() throws(LogError) -> ManifestSync? {
         try manifest.writeDeferredHead()
+        return prepareSync()
+    }
+
+    func prepareSync() -> ManifestSync? {
         let request = manifest.prepareSync(isCheckpoint: true)
         guard request.isNeeded else { return nil }
         let entry: [SyncPath] = request.includesDirectory ? [.directory(directory)] : []

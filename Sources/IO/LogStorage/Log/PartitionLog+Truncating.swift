@@ -12,6 +12,35 @@ internal import Records
 /// The manifest withdraws its claims before any file changes. It also records that the checkpointed recovery point is
 /// stale, because startup would otherwise conclude that the broker has lost synced data.
 extension PartitionLog {
+    /// Withdraws the manifest's claims for a truncation to `offset`, but leaves the sync to the caller. If the log stays
+    /// unchanged until that sync has completed, `truncate` need not sync the manifest. The caller should first perform
+    /// `prepareWriteBack`, because this method otherwise syncs the segments on the calling thread.
+    ///
+    /// The log keeps its records. If the truncation does not follow, the next flush claims these records again.
+    ///
+    /// - Returns: The sync, or nil if `truncate` has to do all the work.
+    public func prepareTruncation(to offset: Offset) throws(LogError) -> ManifestSync? {
+        guard isOnDisk, offset < logEndOffset, offset >= segments[0].baseOffset else { return nil }
+        let span = try remainingSpans(afterTruncatingTo: offset).spans.last
+        // A lower start offset in the manifest would bring back deleted records if the truncation did not follow.
+        guard span.end.offset >= logStartOffset else { return nil }
+        try endCleaning()
+        try withdrawClaims(after: span, lowersStart: true, by: .nextFlush)
+        flushState.preparedTruncation = PreparedTruncation(of: self, after: span)
+        return ManifestUpdate(manifest: local.manifest, directory: directory).prepareSync()
+    }
+
+    /// Returns the point at which a truncation to `offset` ends the log, and the spans that remain in that segment.
+    private func remainingSpans(afterTruncatingTo offset: Offset) throws(LogError) -> (
+        point: LogPoint, spans: SegmentSpans
+    ) {
+        let segment = segments[segmentIndex(for: offset)]
+        let point = try segment.truncationPoint(for: offset)
+        var spans = try segment.spans(upTo: point)
+        spans.setAborted(try segment.transactionIndex.transactions())
+        return (point, spans)
+    }
+
     /// Removes all records at and above `offset`. If `offset` is inside a batch, the whole batch is removed. If it
     /// is among missing records or follows an offset gap, the log ends with the preceding batch.
     ///
@@ -36,9 +65,7 @@ extension PartitionLog {
         }
         try endCleaning()
         let last = segmentIndex(for: offset)
-        let point = try segments[last].truncationPoint(for: offset)
-        var spans = try segments[last].spans(upTo: point)
-        spans.setAborted(try segments[last].transactionIndex.transactions())
+        let (point, spans) = try remainingSpans(afterTruncatingTo: offset)
         try withdrawClaims(after: spans.last, lowersStart: true)
         // Delete the newest segment first, so that a crash midway leaves no offset gap.
         let removed = segments.count - 1 > last
@@ -116,8 +143,11 @@ extension PartitionLog {
         try syncDirectory()
     }
 
-    /// Durably withdraws the claims on everything after `span`. Blocks on disk I/O.
-    private func withdrawClaims(after span: LogSpan, lowersStart: Bool) throws(LogError) {
+    /// Withdraws the claims on everything after `span`, unless `prepareTruncation` has already done so durably. Blocks
+    /// on disk I/O.
+    private func withdrawClaims(
+        after span: LogSpan, lowersStart: Bool, by deadline: ManifestFile.Deadline = .now
+    ) throws(LogError) {
         guard isOnDisk else { return }
         try syncJournaledBatches()
         let end = span.end.offset
@@ -129,7 +159,10 @@ extension PartitionLog {
         }
         // A flush that is in flight must not claim the removed batches again.
         flushState.generation += 1
-        try local.withdraw(after: span, oldEnd: logEndOffset)
+        let isWithdrawn =
+            flushState.preparedTruncation.take() == PreparedTruncation(of: self, after: span)
+            && !span.end.precedes(local.syncedSpan.end) && local.manifest.isHeadDurable
+        if !isWithdrawn { try local.withdraw(after: span, oldEnd: logEndOffset, by: deadline) }
     }
 
     private func updateStateAfterTruncation(to end: Offset) {
@@ -163,5 +196,19 @@ extension PartitionLog {
         } catch {
             guard error.kind == .notFound else { throw .file(error) }
         }
+    }
+}
+
+/// The state of a log whose manifest has withdrawn the claims for a truncation. A later append or journaled commit
+/// changes this state, and the truncation must then start another generation.
+struct PreparedTruncation: Equatable {
+    let end: LogPoint
+    let logEndOffset: Offset
+    let journaledCommits: Int
+
+    init(of log: PartitionLog, after span: LogSpan) {
+        end = span.end
+        logEndOffset = log.logEndOffset
+        journaledCommits = log.flushState.journal.current.commits
     }
 }

@@ -127,10 +127,12 @@ final class LocalLog {
 
     // MARK: Withdrawing
 
-    /// Durably withdraws the claims after `span`, and starts a new generation. Call this before a truncation.
+    /// Withdraws the claims after `span`, and starts a new generation. Both must be durable before a truncation.
     ///
     /// - Parameter oldEnd: The log end offset before the truncation.
-    func withdraw(after span: LogSpan, oldEnd: Offset) throws(LogError) {
+    func withdraw(after span: LogSpan, oldEnd: Offset, by deadline: ManifestFile.Deadline = .now)
+        throws(LogError)
+    {
         if !syncedSpan.end.precedes(span.end) { syncedSpan = span }
         let removed = segments[segmentIndex(for: span.end.segment)...]
         manifest.edit { head in
@@ -140,7 +142,7 @@ final class LocalLog {
                 head.unlistedEnd = max(head.unlistedEnd, oldEnd)
             }
         }
-        try storeWithdrawal(by: .now)
+        try storeWithdrawal(by: deadline)
     }
 
     /// Replaces all segments with an empty segment at `offset`. The files of the old segments must have been removed.

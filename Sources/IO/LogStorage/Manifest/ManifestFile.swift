@@ -103,6 +103,11 @@ final class ManifestFile: Sendable {
     /// True if a power failure cannot remove the file.
     var isDurable: Bool { state.withLock { $0.exists && $0.synced >= $0.created } }
 
+    /// True if the head in memory is the head that a power failure would leave.
+    var isHeadDurable: Bool {
+        state.withLock { $0.storedHead == $0.manifest.head && $0.synced >= $0.written }
+    }
+
     // MARK: Reading
 
     /// The result of reading the file.

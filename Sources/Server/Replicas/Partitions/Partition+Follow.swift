@@ -14,11 +14,11 @@ extension Partition {
     ///   - divergence: The diverging epoch of the response, and the end offset of that epoch in the leader's log.
     ///   - leaderStart: The log start offset of the response.
     ///   - sender: The leader and the leader epoch to which the request was sent.
+    ///   - isPrepared: True if the flusher has already performed the syncs that precede this truncation.
     func truncate(
-        after divergence: OffsetAndEpoch, leaderStart: Offset, from sender: PartitionLeadership
-    )
-        throws(LogError)
-    {
+        after divergence: OffsetAndEpoch, leaderStart: Offset, from sender: PartitionLeadership,
+        isPrepared: Bool = false
+    ) throws(LogError) {
         guard let follower, !lifecycle.isPaused else { return }
         let (divergingEpoch, leaderEnd) = (divergence.epoch, divergence.offset)
         let own = log.endOffset(of: divergingEpoch)
@@ -37,6 +37,12 @@ extension Partition {
         let isUnexamined = context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
         let keepsPrefix = !isUnexamined || point > leaderStart
         let target = truncationTarget(removingFrom: keepsPrefix ? point : log.logStartOffset)
+        if !isPrepared, sender == followedLeadership, log.isOnDisk, target < log.logEndOffset {
+            return try prepareTruncation(to: target) { [self] () throws(LogError) in
+                try truncate(
+                    after: divergence, leaderStart: leaderStart, from: sender, isPrepared: true)
+            }
+        }
         let impact = impact(ofTruncatingTo: target, leader: follower.leader)
         let reason = RemovalReason.diverged(sender, mayBeCommitted: impact != nil)
         try setAside(Removal(reason: reason, impact: impact, offset: target)) {

@@ -12,8 +12,8 @@ internal import Telemetry
 /// The copy runs on the directory's background thread. In the meantime the follower does not fetch, and its log is
 /// unchanged, so the replica can still become leader with all of its records.
 extension Partition {
-    /// The delay before a follower fetches again after it could not set records aside.
-    private static let setAsideRetryBackoff = Duration.seconds(1)
+    /// The delay before a follower fetches again after it could not set records aside or truncate its log.
+    static let truncationRetryBackoff = Duration.seconds(1)
 
     /// Records that a follower is about to remove.
     struct Removal {
@@ -112,7 +112,7 @@ extension Partition {
             } catch {
                 storageFailed(error)
             }
-            resumeAfterSettingAside()
+            resumeAfterTruncation()
         }
         lifecycle.truncationStarted()
         replicaManager.followerListener?.followerOffsetsChanged(self)
@@ -141,7 +141,7 @@ extension Partition {
         if error.kind != .noSpace, error.kind != .notFound, error.kind != .tooManyOpenFiles {
             replicaManager.failDirectory(directory, .file(error), name)
         }
-        resumeAfterSettingAside(after: Self.setAsideRetryBackoff)
+        resumeAfterTruncation(after: Self.truncationRetryBackoff)
     }
 
     /// Removes an entry whose records have stayed in the log.
@@ -156,7 +156,7 @@ extension Partition {
         }
     }
 
-    private func resumeAfterSettingAside(after delay: Duration = .zero) {
+    func resumeAfterTruncation(after delay: Duration = .zero) {
         context.loop.scheduleTimer(at: context.loop.now + delay) { [self] in
             lifecycle.truncationEnded()
             guard !context.isClosed, follower != nil else { return }
