@@ -2,7 +2,7 @@
 // The module graph. A module imports only from its own layer and from the layers below it.
 //
 //   Executables     martlet, simulate
-//   Applications    Tools, Console, Backup, Connect, Schemas, Streams, Simulation
+//   Applications    Tools, Console, Operations, Backup, Mirror, Connect, Schemas, Streams, Simulation
 //   Adapters        implementations of the server's interfaces that use the client
 //   Client, Server  the Kafka client; the broker and the controller. Neither layer imports the other.
 //   IO              the log on disk, the operating system, sockets and HTTP
@@ -110,8 +110,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("LogManager", uses: "ServerCore"),
         module("RequestPipeline", uses: "ServerCore", for: .dataPath),
         module("Replicas", uses: "LogManager", "Transactions", for: .dataPath),
-        module("LogCleaning", uses: "Replicas"),
-        module("ReplicaRecovery", uses: "Controller", "LogCleaning"),
+        module("ReplicaRecovery", uses: "Controller", "Replicas"),
         module("Coordinators", uses: "Groups", "Replicas"),
         module("ClusterMembership", uses: "KRaftServer", "LogManager", "RequestPipeline"),
         module("Mirroring", uses: "Coordinators", for: .size),
@@ -133,12 +132,17 @@ let sources: KeyValuePairs<String, [Target]> = [
     "Sources/Backup": [
         module("BackupCore", uses: "Cryptography", "InternalRecords", "Records"),
         module("BackupRuntime", uses: "BackupCore", "ClientRuntime", "LogStorage", "ObjectAccess"),
+    ],
+    "Sources/Mirror": [
         module("MirrorCore", uses: "BackupCore", "Metadata", "Patterns", for: .size),
+        module("MirrorRuntime", uses: "BackupRuntime", "MirrorCore", "Mirroring", for: .size),
+    ],
+    "Sources/Operations": [
+        module("Diagnostics", uses: "ClientRuntime", "Health", "Platform", for: .size),
         module("QuorumRecovery", uses: "LogStorage", "Metadata", for: .size),
     ],
     "Sources/Adapters": [
-        module("RemoteLogClient", uses: "ClientRuntime", "TieredStorage", for: .size),
-        module("MirrorRuntime", uses: "BackupRuntime", "MirrorCore", "Mirroring", for: .size),
+        module("RemoteLogClient", uses: "ClientRuntime", "TieredStorage", for: .size)
     ],
     "Sources/Simulation": [
         module("SimulatedIO", uses: "Ports", "Wire", for: .innerLoop),
@@ -147,7 +151,6 @@ let sources: KeyValuePairs<String, [Target]> = [
         module(
             "Simulation", uses: "InvariantChecking", "MirrorRuntime", "QuorumRecovery",
             "RemoteLogClient"),
-        module("MirrorSimulation", uses: "Simulation"),
     ],
     "Sources/Streams": [
         module("StreamsCore", uses: "Serialization"),
@@ -193,11 +196,10 @@ let sources: KeyValuePairs<String, [Target]> = [
             "ConnectHTTP", "ConnectMirror", "ConnectMySQL", "ConnectPostgres", for: .size),
     ],
     "Sources/Console": [
-        module("Diagnostics", uses: "ClientRuntime", "Health", "Platform", for: .size),
         module(
             "WebConsole", uses: "Balancing", "ClientSetup", "Configuration", "Diagnostics",
             "HTTPServer", "RegistryClient"
-        ).embeddingAssets(),
+        ).embeddingAssets()
     ],
     "Sources/Tools": [
         module("ToolKit", uses: "ClientSetup", "Diagnostics", "Metadata", "TimeFormats"),
@@ -217,8 +219,8 @@ let sources: KeyValuePairs<String, [Target]> = [
         )
         .linking(symbolFlags()),
         executable(
-            "simulate", uses: "ConnectCore", "MartletStreamsSimulation", "MirrorSimulation",
-            "Platform", "RegistryCore"
+            "simulate", uses: "ConnectCore", "MartletStreamsSimulation", "Platform",
+            "RegistryCore"
         )
         .excluding("simulate.md").linking(nonAtomicReferenceCounting()),
     ],
@@ -226,18 +228,29 @@ let sources: KeyValuePairs<String, [Target]> = [
 
 // The test target `XTests` depends on the module `X` without listing it.
 let testsAndExamples: KeyValuePairs<String, [Target]> = [
-    "Tests": [
-        fixtures("TestSupport", uses: "Ports"),
-        tests("ArchitectureTests", uses: "KafkaAPIs", "Tools"),
+    "Tests": [tests("ArchitectureTests", uses: "KafkaAPIs", "Tools")],
+    // The process tests and the benchmarks start these programs.
+    "Tests/Programs": [
+        executable("ClientBench", uses: "MartletClient"),
+        executable("ClientScenarios", uses: "MartletClient", for: .buildTime),
+        executable("ConnectScenarios", uses: "MartletConnect", for: .buildTime),
+        executable("ObjectStoreScenarios", uses: "ObjectStore", for: .buildTime),
+        executable("PlannerBench", uses: "Balancing"),
+        executable("SchemaScenarios", uses: "Platform", "SchemaFormats", for: .buildTime),
+        executable(
+            "SerdeScenarios", uses: "ConnectFormats", "MartletClient", "MartletSchemas",
+            for: .buildTime),
+        executable("StreamsScenarios", uses: "MartletStreams", "MartletStreamsTesting"),
     ],
-    "Tests/Generators": [
+    "Tests/Unit": [fixtures("TestSupport", uses: "Ports")],
+    "Tests/Unit/Generators": [
         tests("WireSchemaTests")
     ],
-    "Tests/Core": [
+    "Tests/Unit/Core": [
         tests("BytesTests"),
         tests("ModelTests"),
     ],
-    "Tests/Formats": [
+    "Tests/Unit/Formats": [
         tests("CompressionTests", uses: "Model"),
         tests("ConfigurationTests"),
         tests("CryptographyTests"),
@@ -255,8 +268,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
             }),
         tests("WireTests", uses: "InternalRecords", "WireMessages"),
     ],
-    "Tests/StateMachines": [
-        executable("PlannerBench", uses: "Balancing"),
+    "Tests/Unit/StateMachines": [
         tests("BalancingTests"),
         tests("ClientMetricsTests"),
         tests("ControllerTests", uses: "TestSupport"),
@@ -272,8 +284,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("SharesTests", uses: "TestSupport"),
         tests("TransactionsTests"),
     ],
-    "Tests/IO": [
-        executable("ObjectStoreScenarios", uses: "ObjectStore", for: .buildTime),
+    "Tests/Unit/IO": [
         tests("ChildSupervisionTests"),
         tests("HTTPTests", uses: "HTTPClient", "HTTPServer"),
         tests("IdentityProvidersTests"),
@@ -287,36 +298,26 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("SQLClientTests"),
         tests("YAMLTests"),
     ],
-    "Tests/Server": [
+    "Tests/Unit/Server": [
         tests("BrokerTests", uses: "TestSupport"),
         tests("ServerCoreTests"),
     ],
-    "Tests/Client": [
-        executable("ClientBench", uses: "MartletClient"),
-        executable("ClientScenarios", uses: "MartletClient", for: .buildTime),
-        tests("ClientTests", uses: "ClientRuntime", "TestSupport"),
-    ],
-    "Tests/Simulation": [
+    "Tests/Unit/Client": [tests("ClientTests", uses: "ClientRuntime", "TestSupport")],
+    "Tests/Unit/Simulation": [
         tests("SimulationTests", uses: "TestSupport")
     ],
-    "Tests/Streams": [
-        executable("StreamsScenarios", uses: "MartletStreams", "MartletStreamsTesting"),
+    "Tests/Unit/Streams": [
         tests("StreamsDSLTests", uses: "MartletStreamsDSL", "MartletStreamsTesting"),
         tests("StreamsEngineTests", uses: "MartletStreams", "MartletStreamsTesting"),
         tests("StreamsRuntimeTests", uses: "MartletStreamsSimulation", "StreamsDSL"),
     ],
-    "Tests/Schemas": [
-        executable("SchemaScenarios", uses: "Platform", "SchemaFormats", for: .buildTime),
-        executable(
-            "SerdeScenarios", uses: "ConnectFormats", "MartletClient", "MartletSchemas",
-            for: .buildTime),
+    "Tests/Unit/Schemas": [
         tests("RegistryClientTests"),
         tests("RegistryCoreTests"),
         tests("RegistryTests", uses: "simulate"),
         tests("SchemaLimitTests", uses: "ConnectFormats"),
     ],
-    "Tests/Connect": [
-        executable("ConnectScenarios", uses: "MartletConnect", for: .buildTime),
+    "Tests/Unit/Connect": [
         tests("ConnectCaptureTests", uses: "ConnectPostgres"),
         tests("ConnectCoreTests", uses: "simulate"),
         tests("ConnectDatabaseTests"),
@@ -328,12 +329,10 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("ConnectMySQLTests"),
         tests("ConnectVerificationTests", uses: "TestSupport"),
     ],
-    "Tests/Backup": [
-        tests("BackupCoreTests", uses: "BackupRuntime", "SimulatedIO"),
-        tests("MirrorCoreTests", uses: "Controller", "TestSupport"),
-    ],
-    "Tests/Console": [tests("WebConsoleTests", uses: "TestSupport")],
-    "Tests/Tools": [tests("ToolsTests", uses: "TestSupport")],
+    "Tests/Unit/Backup": [tests("BackupCoreTests", uses: "BackupRuntime", "SimulatedIO")],
+    "Tests/Unit/Mirror": [tests("MirrorCoreTests", uses: "Controller", "TestSupport")],
+    "Tests/Unit/Console": [tests("WebConsoleTests", uses: "TestSupport")],
+    "Tests/Unit/Tools": [tests("ToolsTests", uses: "TestSupport")],
     // The examples are targets of this package, so that testing them does not compile the libraries a second time.
     "docs/examples/connect-worker": [
         executable("CounterWorker", uses: "MartletConnect")
@@ -354,8 +353,9 @@ let libraryNames = [
 
 // A broker runs almost none of this code. Keeping it apart from the broker's code saves memory
 // (docs/design/build-and-tests.md).
-let foldersLinkedLast = ["Client", "Streams", "Schemas", "Connect", "Backup", "Console", "Tools"]
-    .map { "Sources/\($0)" }
+let foldersLinkedLast = [
+    "Client", "Streams", "Schemas", "Connect", "Backup", "Mirror", "Operations", "Console", "Tools",
+].map { "Sources/\($0)" }
 
 let selectedTargets = selected(from: targets(in: sources, testsAndExamples))
 

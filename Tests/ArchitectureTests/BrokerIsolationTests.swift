@@ -23,7 +23,8 @@ struct BrokerIsolationTests {
 
     @Test func `the server and the supervisor depend on no console, schema or Connect module`() {
         let reached = modules(reachableFrom: modules(in: [.server]).union(["ChildSupervision"]))
-        let forbidden = modules(in: [.console, .schemas, .connect]).union(["CProtobuf"])
+        let forbidden = modules(in: [.console, .operations, .schemas, .connect])
+            .union(["CProtobuf"])
         #expect(reached.isSuperset(of: ["Broker", "Raft", "HTTPServer"]))
         #expect(forbidden.isSuperset(of: ["WebConsole", "RegistryCore", "SchemaFormats"]))
         #expect(reached.intersection(forbidden).sorted() == [])

@@ -4,7 +4,7 @@ import Testing
 @Suite("The log events of a node in the health model")
 struct FailureEventTests {
     private static let folders = [
-        "Sources/Server/", "Sources/Adapters/MirrorRuntime/", "Sources/Adapters/RemoteLogClient/",
+        "Sources/Server/", "Sources/Mirror/MirrorRuntime/", "Sources/Adapters/RemoteLogClient/",
         "Sources/Executables/martlet/",
     ]
     /// The texts that precede the name of an error event in the sources, without white space.

@@ -11,6 +11,8 @@ enum Layer: String, Sendable {
     case schemas = "Schemas"
     case connect = "Connect"
     case backup = "Backup"
+    case mirror = "Mirror"
+    case operations = "Operations"
     case console = "Console"
     case server = "Server"
     case adapters = "Adapters"
@@ -40,10 +42,14 @@ enum Layer: String, Sendable {
         case .connect:
             ModuleSet(layers: [.core, .formats, .io, .client, .schemas, .connect])
         case .backup: ModuleSet(layers: [.core, .formats, .io, .client, .backup])
+        case .mirror:
+            ModuleSet(layers: [.core, .formats, .mirror], modules: ["BackupCore", "Metadata"])
+        case .operations:
+            ModuleSet(layers: [.core, .formats, .io, .client], modules: ["Health", "Metadata"])
         case .console:
             ModuleSet(
                 layers: [.core, .formats, .io, .client, .schemas, .console],
-                modules: ["Balancing", "Health"])
+                modules: ["Balancing", "Diagnostics", "Health"])
         case .server: ModuleSet(layers: [.core, .formats, .stateMachines, .io, .server])
         case .adapters:
             ModuleSet(
@@ -51,7 +57,9 @@ enum Layer: String, Sendable {
                 modules: ["ServerCore", "TieredStorage"])
         case .tools:
             ModuleSet(
-                layers: [.core, .formats, .io, .client, .schemas, .backup, .console, .tools],
+                layers: [
+                    .core, .formats, .io, .client, .schemas, .backup, .operations, .console, .tools,
+                ],
                 modules: ["Metadata", "Balancing", "Health", "ProducerState", "RemoteLogMetadata"])
         case .simulation:
             ModuleSet(
@@ -107,9 +115,9 @@ enum ModuleLayers {
             "Compression", "Cryptography", "LogStorage", "Records", "RemoteLogMetadata",
         ]),
         "BackupRuntime": ModuleSet(modules: ["ProducerState"]),
-        "MirrorCore": ModuleSet(modules: ["Metadata"]),
         "MirrorRuntime": ModuleSet(
-            layers: [.backup], modules: ["LogStorage", "Mirroring", "Replicas"]),
+            layers: [.stateMachines, .client, .backup],
+            modules: ["LogStorage", "Mirroring", "Replicas", "ServerCore"]),
         "IdentityProviders": ModuleSet(modules: ["Cryptography"]),
         "Tools": ModuleSet(layers: [.connect]),
         "martlet": ModuleSet(
@@ -119,7 +127,7 @@ enum ModuleLayers {
                 "ChildSupervision",
                 "ServerCore", "Broker", "ClientSetup", "RegistryServer", "WebConsole",
                 "ClientRuntime", "ObjectAccess", "ObjectStore", "RemoteStorage", "TieredStorage",
-                "Mirroring",
+                "Mirroring", "MirrorRuntime",
             ]),
         "simulate": ModuleSet(
             layers: [.formats, .simulation],
@@ -127,8 +135,8 @@ enum ModuleLayers {
                 "HTTP", "ClientModel", "ClientCore", "ClientRuntime", "RegistryCore", "ConnectAPI",
                 "ConnectCore",
             ]),
-        "QuorumRecovery": ModuleSet(modules: ["Metadata"]),
-        "Simulation": ModuleSet(layers: [.backup], modules: ["Mirroring"]),
+        "Simulation": ModuleSet(
+            layers: [.backup, .mirror], modules: ["Mirroring", "QuorumRecovery"]),
         "MartletStreamsSimulation": ModuleSet(layers: [.simulation]),
     ]
 
@@ -139,7 +147,7 @@ enum ModuleLayers {
         "Platform": ModuleSet(
             layers: [.console, .tools, .executables],
             modules: [
-                "RegistryServer", "RegistryClient",
+                "RegistryServer", "RegistryClient", "Diagnostics",
                 "ConnectWorker", "MartletConnect", "ConnectorKit", "ConnectFiles",
                 "ObjectStore", "TimeFormats",
                 "SQLClient", "Networking", "HTTPClient", "HTTPServer", "IdentityProviders",
@@ -248,6 +256,6 @@ enum ModuleLayers {
     /// and the simulator runs on one thread.
     static let uncheckedSendableModules = unsafeModules.union([
         "Ports", "SimulatedIO", "InvariantChecking", "Simulation", "MartletStreamsSimulation",
-        "MirrorSimulation", "simulate/Registry", "simulate/Connect", "simulate/Hosts",
+        "simulate/Registry", "simulate/Connect", "simulate/Hosts",
     ])
 }

@@ -113,8 +113,9 @@ struct ModuleLayersCheckTests {
 
     @Test func `a file's path determines its layer and module`() {
         let paths = [
-            "Sources/Server/Replicas/Fetching/A.swift", "Tests/IO/PlatformTests/A.swift",
-            "Tests/TestSupport/Disk/A.swift", "Sources/Unknown/Demo/A.swift", "docs/images/a.md",
+            "Sources/Server/Replicas/Fetching/A.swift", "Tests/Unit/IO/PlatformTests/A.swift",
+            "Tests/Unit/TestSupport/Disk/A.swift", "Sources/Unknown/Demo/A.swift",
+            "docs/images/a.md",
         ]
         let files = paths.map { SourceTree.File(path: $0, text: "") }
         #expect(files.map(\.layer) == [.server, .io, nil, nil, nil])
@@ -145,7 +146,7 @@ struct ModuleLayersCheckTests {
         let files = [
             SourceTree.File(path: "Sources/Core/B/B.swift", text: "import A\nimport Glibc"),
             SourceTree.File(path: "Sources/Executables/c/main.swift", text: "import B"),
-            SourceTree.File(path: "Tests/Core/BTests/T.swift", text: "import A\nimport B"),
+            SourceTree.File(path: "Tests/Unit/Core/BTests/T.swift", text: "import A\nimport B"),
             SourceTree.File(path: "Sources/Core/D/D.swift", text: ""),
         ]
         #expect(

@@ -12,7 +12,8 @@ struct SettingUsageTests {
     private static let readers = [
         "Sources/Server/", "Sources/StateMachines/", "Sources/Formats/Configuration/",
         "Sources/Formats/Settings/Security/", "Sources/Tools/StorageTools/Format/",
-        "Sources/Console/", "Sources/Adapters/",
+        "Sources/Console/", "Sources/Operations/Diagnostics/", "Sources/Adapters/",
+        "Sources/Mirror/MirrorRuntime/",
         "Sources/Executables/martlet/TieredStorageSetup.swift",
     ]
     /// The prefixes to which the sources append the rest of a name.

@@ -9,19 +9,22 @@ struct SourceTree: Sendable {
         let lines: [Substring]
         let name: String
         let folders: [String]
-        /// The layer of a file in `Sources/<Layer>/<Module>` or `Tests/<Layer>/<Module>`.
+        /// The layer of a file in `Sources/<Layer>/<Module>` or `Tests/Unit/<Layer>/<Module>`.
         let layer: Layer?
-        /// The folder below the layer, or the folder below `Sources` or `Tests` if there is no layer. For a Streams
-        /// example, it is the example's folder. It is empty for files elsewhere.
+        /// The folder below the layer, or the folder below `Sources`, `Tests`, `Tests/Unit` or `Tests/Programs` if
+        /// there is no layer. For a Streams example, it is the example's folder. It is empty for files elsewhere.
         let module: String
 
         init(path: String, text: String) {
             self.path = path
             self.text = text
             lines = text.splitIntoLines()
-            let parts = path.split(separator: "/").map(String.init)
+            var parts = path.split(separator: "/").map(String.init)
             name = parts.last ?? path
             folders = parts.dropLast()
+            if path.hasPrefix("Tests/Unit/") || path.hasPrefix("Tests/Programs/") {
+                parts.remove(at: 1)
+            }
             let isInTarget = parts.count > 2 && (parts[0] == "Sources" || parts[0] == "Tests")
             layer = isInTarget && parts.count > 3 ? Layer(rawValue: parts[1]) : nil
             let isExample =

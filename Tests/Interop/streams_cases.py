@@ -2,7 +2,7 @@
 
 A case is a JSON object. `operators` lists DSL calls in order, and `in` refers to the results of earlier calls by their
 position. `steps` lists input records and advances of the wall clock. All keys and values are strings.
-Programs/StreamsInterpreter.java and Tests/Streams/StreamsDSLTests interpret this format.
+Programs/StreamsInterpreter.java and Tests/Unit/Streams/StreamsDSLTests interpret this format.
 """
 
 import random

@@ -16,7 +16,7 @@ import connect_cases
 import distribution
 
 ROOT = os.path.join(distribution.HERE, "..", "..")
-RECORDED = os.path.join(ROOT, "Tests", "Connect", "kafka-plugin-results.jsonl")
+RECORDED = os.path.join(ROOT, "Tests", "Unit", "Connect", "kafka-plugin-results.jsonl")
 RECORDED_BYTES_PER_KIND = 14_000
 RECORDED_CASE_BYTES = 2_500
 # `make debug-build` has built the tests. Building here would use other flags, and would recompile every module.

@@ -15,7 +15,7 @@ import distribution
 import streams_cases
 
 ROOT = os.path.join(distribution.HERE, "..", "..")
-RECORDED = os.path.join(ROOT, "Tests", "Streams", "kafka-results.jsonl")
+RECORDED = os.path.join(ROOT, "Tests", "Unit", "Streams", "kafka-results.jsonl")
 RECORDED_BYTES = 700_000
 # `make debug-build` has built the tests. Building here would use other flags, and would recompile every module.
 SWIFT_TEST = "swift test --skip-build --filter DifferentialTests"

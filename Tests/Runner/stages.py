@@ -91,7 +91,7 @@ def plan(selection, options):
     if others := [name for name in selection.swift_targets if name not in SIMULATING_TARGETS]:
         exclusive.append(unit := after(build, swift_tests("unit", selection, others)))
     if CODEC_TARGET in others:
-        command = ["python3", f"Tests/Formats/{CODEC_TARGET}/independent_codec.py", "check", WIRE_DUMP]
+        command = ["python3", f"Tests/Unit/Formats/{CODEC_TARGET}/independent_codec.py", "check", WIRE_DUMP]
         codec = Job("codec", command, r"^(?P<count>\d+) messages compared.*", "codec comparisons")
         exclusive.append(after(unit, codec))
     if "quick" in selection.checks:

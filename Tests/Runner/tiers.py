@@ -16,7 +16,7 @@ TABLE = "Tests/tiers.toml"
 TIERS = ("core", "ci", "extended")
 DEFAULT_TIER = "extended"
 PROCESS_TESTS = pathlib.Path("Tests/Integration")
-SWIFT_TEST_TARGETS = ("Tests/*Tests", "Tests/*/*Tests", "docs/examples/*/*Tests")
+SWIFT_TEST_TARGETS = ("Tests/*Tests", "Tests/Unit/*/*Tests", "docs/examples/*/*Tests")
 # The entries that are not files. The runner has one stage for each of these checks.
 CHECKS = ("lint", "counts", "quick")
 SIMULATE = "simulate "

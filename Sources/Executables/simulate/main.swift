@@ -3,7 +3,6 @@
 
 internal import Bytes
 internal import MartletStreamsSimulation
-internal import MirrorSimulation
 internal import Platform
 internal import Simulation
 

@@ -1,4 +1,3 @@
-package import LogCleaning
 package import Model
 package import Replicas
 

@@ -1,6 +1,5 @@
 package import ClusterMembership
 package import Coordinators
-internal import LogCleaning
 package import LogManager
 package import Mirroring
 package import Model

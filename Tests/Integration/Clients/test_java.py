@@ -12,7 +12,7 @@ from support import JAVA_PROGRAMS, ROOT
 from support.clients.client_programs import Programs
 from support.clients.codec_comparison import FieldByField
 
-sys.path.insert(0, os.path.join(ROOT, "Tests", "Formats", "WireMessagesTests"))
+sys.path.insert(0, os.path.join(ROOT, "Tests", "Unit", "Formats", "WireMessagesTests"))
 
 import independent_codec  # noqa: E402
 

@@ -1,4 +1,4 @@
-"""Tests workers that are built with MartletConnect: the example, and Tests/Connect/ConnectScenarios."""
+"""Tests workers that are built with MartletConnect: the example, and Tests/Programs/ConnectScenarios."""
 
 import re
 

@@ -9,7 +9,7 @@ import unittest
 from support.cluster import ROOT, run
 from support.security.logins import in_base64
 
-sys.path += [os.path.join(ROOT, "Tests", "Fuzz"), os.path.join(ROOT, "Tests", "Formats", "WireMessagesTests")]
+sys.path += [os.path.join(ROOT, "Tests", "Fuzz"), os.path.join(ROOT, "Tests", "Unit", "Formats", "WireMessagesTests")]
 
 import schemas  # noqa: E402
 from client import ApiCoverage, Client, Route  # noqa: E402

@@ -1,6 +1,7 @@
 """Compares Martlet's codec with kafka-python's for every version of every message that kafka-python supports.
 
-The samples are the bytes in Tests/Formats/WireMessagesTests/golden.txt, which the generated Swift code reads and writes.
+The samples are the bytes in Tests/Unit/Formats/WireMessagesTests/golden.txt, which the generated Swift code reads and
+writes.
 kafka-python takes its message definitions from Kafka. It must decode the samples to the same values and encode those
 values to the same bytes.
 """
@@ -14,7 +15,7 @@ import uuid
 
 from support import ROOT
 
-sys.path.insert(0, os.path.join(ROOT, "Tests", "Formats", "WireMessagesTests"))
+sys.path.insert(0, os.path.join(ROOT, "Tests", "Unit", "Formats", "WireMessagesTests"))
 
 import independent_codec  # noqa: E402
 from kafka.protocol.api_message import ApiMessage  # noqa: E402

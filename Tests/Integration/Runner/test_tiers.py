@@ -9,7 +9,7 @@ import stages
 import tiers
 
 SAMPLE_FILES = {
-    "Tests/Layer/LogTests/Suites.swift": "struct FastTests {}\nstruct SlowTests {}",
+    "Tests/Unit/Layer/LogTests/Suites.swift": "struct FastTests {}\nstruct SlowTests {}",
     "Tests/Integration/Area/test_listed.py": "class Listed:\n    def test_a(self): pass\n    def test_b(self): pass",
     "Tests/Integration/Area/test_mirror.py": "",
     "Tests/Integration/Area/test_unlisted.py": "",
@@ -18,7 +18,7 @@ SAMPLE_PRODUCTS = """
 [mirror]
 paths = ["Tests/Integration/Area/test_mirror.py"]
 [broker]
-paths = ["Tests/Layer", "Tests/Integration/Area"]
+paths = ["Tests/Unit/Layer", "Tests/Integration/Area"]
 """
 
 
@@ -73,7 +73,7 @@ class SampleTable(unittest.TestCase):
             ('ci = ["Area/test_mirror.py"]', "[broker] lists Area/test_mirror.py, which belongs to [mirror]."),
             ("nightly = []", "[broker] has the unknown key 'nightly'."),
             ('[other]\npaths = ["Tests/Gone"]', "[other] lists Tests/Gone, which contains no test."),
-            ('[other]\npaths = ["Tests/Layer"]', "Tests/Layer is listed by [broker] and by [other]."),
+            ('[other]\npaths = ["Tests/Unit/Layer"]', "Tests/Unit/Layer is listed by [broker] and by [other]."),
         ]:
             self.assertEqual(self.table(lists).errors(), [error])
 

@@ -19,7 +19,7 @@ PART = 5 << 20
 
 
 class StoreClient:
-    """A client of the program Tests/IO/ObjectStoreScenarios, which uses the store at a URL."""
+    """A client of the program Tests/Programs/ObjectStoreScenarios, which uses the store at a URL."""
 
     def __init__(self, test, url, **variables):
         self.folder = test.enterContext(tempfile.TemporaryDirectory())

@@ -13,7 +13,7 @@ import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.kstream.WindowedSerdes;
 
 /**
- * The Kafka Streams versions of the topologies in Tests/Streams/StreamsScenarios/Workload.swift.
+ * The Kafka Streams versions of the topologies in Tests/Programs/StreamsScenarios/Workload.swift.
  *
  * <p>Arguments: WORKLOAD [PROPERTY=VALUE]... Like the Swift program, it prints each change of state, and exits
  * with status 0 after SIGTERM.

@@ -3,7 +3,6 @@ internal import LogManager
 internal import LogStorage
 package import Model
 internal import Ports
-package import Replicas
 internal import Replication
 internal import ServerCore
 internal import Telemetry

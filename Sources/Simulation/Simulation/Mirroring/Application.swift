@@ -4,7 +4,6 @@ internal import Metadata
 internal import Model
 internal import Ports
 internal import SimulatedIO
-internal import Simulation
 internal import WireMessages
 
 /// The simulated clients of the cluster that currently accepts writes: a transactional `BankApplication`, a

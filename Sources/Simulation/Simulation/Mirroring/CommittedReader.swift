@@ -2,7 +2,6 @@ internal import Bytes
 internal import ClientRuntime
 internal import Model
 internal import Ports
-internal import Simulation
 
 /// A `read_committed` consumer that keeps every record, and that also reads the offsets of the application's groups.
 final class CommittedReader: @unchecked Sendable {

@@ -2,7 +2,6 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 internal import SimulatedIO
-internal import Simulation
 
 /// The checks that exactly one of the two clusters accepts writes to a topic, or that the mirror reports the exception.
 extension FailoverScenario {

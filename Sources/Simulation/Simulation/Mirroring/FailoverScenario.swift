@@ -2,7 +2,6 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 internal import SimulatedIO
-internal import Simulation
 
 /// The simulation that `simulate --mirror` runs. An `Application` moves back and forth between two clusters (sites),
 /// each of which mirrors the other cluster in turn. Faults occur in both clusters and the link between them.

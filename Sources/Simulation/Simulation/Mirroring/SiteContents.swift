@@ -1,5 +1,4 @@
 internal import Model
-internal import Simulation
 
 /// A broken guarantee of a cluster mirror.
 struct MirrorViolation: Error {

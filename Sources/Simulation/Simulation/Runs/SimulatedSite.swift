@@ -3,7 +3,7 @@ package import Model
 internal import SimulatedIO
 
 /// One of the two clusters in a cluster mirror simulation, with its own randomly selected faults and replica moves. The
-/// module `MirrorSimulation` provides the workload and the checks.
+/// folder `Mirroring` provides the workload and the checks.
 package final class SimulatedSite {
     /// The features and faults from which each cluster chooses. These faults lose no acknowledged record, and need no
     /// `Workload`.

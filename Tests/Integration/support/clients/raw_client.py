@@ -14,7 +14,7 @@ import time
 
 from support import ROOT
 
-sys.path.append(os.path.join(ROOT, "Tests", "Formats", "WireMessagesTests"))
+sys.path.append(os.path.join(ROOT, "Tests", "Unit", "Formats", "WireMessagesTests"))
 
 import independent_codec as codec  # noqa: E402
 

@@ -1,6 +1,6 @@
 """The tests of MartletClient's public API that run against both Martlet and Apache Kafka.
 
-The scenarios and their assertions are in Tests/Client/ClientScenarios.
+The scenarios and their assertions are in Tests/Programs/ClientScenarios.
 """
 
 import os

@@ -1,4 +1,4 @@
-"""A client of the program Tests/Schemas/SchemaScenarios, which runs schema operations on request."""
+"""A client of the program Tests/Programs/SchemaScenarios, which runs schema operations on request."""
 
 import base64
 import json

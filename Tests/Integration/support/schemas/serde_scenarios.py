@@ -1,4 +1,4 @@
-"""A client of Tests/Schemas/SerdeScenarios, and a registry and Confluent's Python serializers to use with it."""
+"""A client of Tests/Programs/SerdeScenarios, and a registry and Confluent's Python serializers to use with it."""
 
 import base64
 import json

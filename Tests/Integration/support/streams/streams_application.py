@@ -1,6 +1,6 @@
 """The tests of MartletStreams that run against both Martlet and Apache Kafka, and the process that they control.
 
-The topologies and commands are in Tests/Streams/StreamsScenarios.
+The topologies and commands are in Tests/Programs/StreamsScenarios.
 """
 
 import collections

@@ -30,7 +30,7 @@ enum GeneratedMessageTypes {
     private static func schemaFiles() -> [String] {
         var files: [String] = []
         for module in ["Wire", "WireMessages", "InternalRecords"] {
-            let directory = testDirectory + "/../../../Sources/Formats/" + module + "/Definitions"
+            let directory = testDirectory + "/../../../../Sources/Formats/\(module)/Definitions"
             let names = (try? FileManager.default.subpathsOfDirectory(atPath: directory)) ?? []
             for name in names.sorted() where name.hasSuffix(".schema") {
                 files.append(directory + "/" + name)

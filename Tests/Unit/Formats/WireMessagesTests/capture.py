@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Records the requests of real clients for `captured.txt`.
 
-    MARTLET_BINARY=.build/debug/martlet .venv/bin/python Tests/Formats/WireMessagesTests/capture.py [SARAMA] > captured.txt
+    MARTLET_BINARY=.build/debug/martlet .venv/bin/python \\
+        Tests/Unit/Formats/WireMessagesTests/capture.py [SARAMA] > captured.txt
 
 A single node advertises the address of a proxy, which records the request frames that it forwards. SARAMA is the
 program built from Tests/Integration/Programs/sarama. The output has one line for each client, API key and version, in
@@ -15,7 +16,7 @@ import subprocess
 import sys
 import threading
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "Integration"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "Integration"))
 
 from support.cluster import Cluster, decode_binary  # noqa: E402
 

@@ -10,7 +10,6 @@ import TestSupport
 import Testing
 import Wire
 
-@testable import LogCleaning
 @testable import LogManager
 @testable import Replicas
 @testable import RequestDispatch
