@@ -6,7 +6,7 @@ public import Ports
 public struct FlushRequest: Sendable {
     public let partition: TopicPartition
     /// The files to sync, which may have data that is not on disk yet.
-    public let files: [any File]
+    public internal(set) var files: [any File]
     /// Paths to sync after `files`: modified directories, and small files that are not kept open because thousands of
     /// logs may have one at the same time. Often empty. A parent directory that many flush requests list needs only one
     /// sync.

@@ -190,7 +190,8 @@ extension PartitionLog {
             }
         }
         flushState.bytesSinceSnapshot += bytes.count
-        active.writeIndexes()
+        // The write-back of a tail also writes the index entries.
+        if !hasTail { active.writeIndexes() }
     }
 
     /// Records that a new leader epoch starts at the log end offset, before any batch is written in it (KIP-101).

@@ -44,7 +44,7 @@ extension PartitionLog {
         let count = try rollAndCountExpiredSegments(
             age: configuration.retentionAge, bytes: configuration.retentionBytes,
             highWatermark: highWatermark, now: now
-        ) { segment throws(LogError) in now - (try segment.newestTime()) }
+        ) { segment throws(LogError) in try segment.ageForRetention(at: now) }
         guard count > 0, count < segments.count,
             isPermitted(segments[0].baseOffset..<segments[count].baseOffset)
         else { return nil }
@@ -118,10 +118,15 @@ extension PartitionLog {
 }
 
 extension Segment {
+    /// Returns the age of the largest record timestamp, or the age of the file if no record has a timestamp.
+    func ageForRetention(at now: Timestamp) throws(LogError) -> Duration {
+        try maxTimestamp < Timestamp(0) ? ageOfFile(at: now) : now - maxTimestamp
+    }
+
     /// Returns the age of the segment for local retention. If a record's timestamp is in the future, the age counts
     /// from the file's modification time, so that this record cannot keep all later segments on disk (KAFKA-20609).
     func ageForLocalRetention(at now: Timestamp) throws(LogError) -> Duration {
-        now - (try maxTimestamp > now ? modificationTime() : newestTime())
+        try maxTimestamp > now ? ageOfFile(at: now) : ageForRetention(at: now)
     }
 
     /// Returns the largest record timestamp, or the file's modification time if no record has a timestamp.
@@ -129,9 +134,13 @@ extension Segment {
         try maxTimestamp < Timestamp(0) ? modificationTime() : maxTimestamp
     }
 
+    /// Returns the time since the file's last change. The age is zero while the segment has a tail, because the file is
+    /// about to change. This method does not write the tail, because retention must work on a full disk.
+    private func ageOfFile(at now: Timestamp) throws(LogError) -> Duration {
+        buffered == nil ? now - (try modificationTime()) : .zero
+    }
+
     private func modificationTime() throws(LogError) -> Timestamp {
-        // The file's modification time does not cover the appends to the tail.
-        try writeTail()
         let (path, fileSystem) = (path(.log), fileSystem)
         return try onDisk { () throws(FileError) in try fileSystem.modificationTime(path) }
     }

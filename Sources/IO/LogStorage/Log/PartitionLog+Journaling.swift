@@ -111,7 +111,13 @@ extension PartitionLog {
     /// the log's directory was renamed.
     public func prepareWriteBack() -> FlushRequest? {
         guard hasUnsyncedCommits else { return nil }
-        guard isClosed else { return prepareFlush() }
+        guard isClosed else {
+            var request = prepareFlush()
+            // Keyed traffic fills the index buffers of all logs at the same time. The paced flush syncs the index
+            // files, because the kernel would otherwise write all these files in one burst.
+            request?.files += active.writeIndexes(forSync: true)
+            return request
+        }
         guard let files = flushState.journal.filesAtClose else { return nil }
         var request = addingTail(to: makeFlushRequest(isCheckpoint: false, files: files))
         // Another log may have this log's former path, so the request must neither sync nor write by path.

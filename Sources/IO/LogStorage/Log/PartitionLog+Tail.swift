@@ -22,6 +22,13 @@ extension PartitionLog {
     /// Writes the tail to the active segment's file. If this method throws, the tail stays. Blocks on disk I/O.
     public func writeTail() throws(LogError) { try active.writeTail() }
 
+    /// Frees the batches that `request.writeTail` has written, both in this log and in `request`. Call this before the
+    /// sync, so that a slow sync keeps no memory in use.
+    public func freeWrittenTail(of request: inout FlushRequest) {
+        if !request.hasTail { request.tail = nil }
+        active.trimTail()
+    }
+
     /// Returns `tailBudget` if the next commit can still use the journal after an append of `count` bytes.
     func tailBudget(forAppending count: Int) -> TailBudget? {
         guard let tailBudget, fileSystem.descriptorPressure == .ample else { return nil }

@@ -62,8 +62,6 @@ final class Segment {
     private var openFile: (any File)?
     /// The number of bytes of disk space that are preallocated for the segment file.
     private var reserved = 0
-    /// True if the last attempt to write index entries failed.
-    private(set) var isIndexUnwritable = false
     /// True if a failed write left bytes beyond `size`.
     private var hasPartialWrite = false
 
@@ -161,10 +159,12 @@ final class Segment {
         precondition(isOnDisk, "the segment file must be created before an append")
         let file = try fileWithoutTail()
         if hasPartialWrite { try removePartialWrite(file) }
-        if settings.reservesAhead {
+        let isBuffered = budget.map { buffer(bytes, for: file, in: $0) } == true
+        // Preallocation shortens the syncs of direct commits. A buffered append skips it, because the call can block.
+        if settings.reservesAhead, !isBuffered || settings.preallocates {
             reserve(file, upTo: size + bytes.count, settings)
         }
-        if budget.map({ buffer(bytes, for: file, in: $0) }) != true {
+        if !isBuffered {
             try writeTail()
             do throws(FileError) {
                 try file.write([bytes], at: Int64(size))
@@ -261,16 +261,20 @@ final class Segment {
     }
 
     /// Writes the buffered index entries once enough have accumulated. A failure must not fail the append, whose
-    /// batches are already written. The entries then stay in memory, where lookups still find them, and the next append
+    /// batches are already written. The entries then stay in memory, where lookups still find them, and the next call
     /// retries. `seal` reports a persistent failure.
-    func writeIndexes() {
-        guard offsetIndex.pendingCount >= LogLimits.pendingIndexEntries else { return }
+    ///
+    /// - Returns: With `forSync`, the written files, which the caller must sync. Otherwise the list is empty.
+    @discardableResult
+    func writeIndexes(forSync: Bool = false) -> [any File] {
+        guard offsetIndex.pendingCount >= LogLimits.pendingIndexEntries else { return [] }
         do throws(LogError) {
+            if forSync { return [try offsetIndex.writeForSync(), try timeIndex.writeForSync()] }
             try offsetIndex.write()
             try timeIndex.write()
-            isIndexUnwritable = false
+            return []
         } catch {
-            isIndexUnwritable = true
+            return []
         }
     }
 

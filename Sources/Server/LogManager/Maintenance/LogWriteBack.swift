@@ -6,8 +6,9 @@ package import ServerCore
 /// The background flushes of one event loop's logs in one log directory: checkpoints, and the flushes that let the
 /// journal release its groups (decision 0509). The directory's `WriteBackScheduler` decides when a log is flushed.
 ///
-/// A flush has four steps, none of which runs on the event loop. The directory's writer writes the tail, and its flusher
-/// syncs the segments. The writer then writes the manifest's new claim, and the flusher syncs the manifest.
+/// The event loop prepares a flush, whose four steps run on other threads. The directory's writer writes the tail,
+/// and its flusher syncs the segments. The writer then writes the manifest's new claim, and the flusher syncs the
+/// manifest.
 package final class LogWriteBack {
     /// One entry of the directory's queue.
     private final class Job {
@@ -238,6 +239,8 @@ package final class LogWriteBack {
     }
 
     private func syncSegments(of flushes: [Flush]) {
+        var flushes = flushes
+        for index in flushes.indices { flushes[index].request.freeWrittenTail() }
         let bound = LoopBound((self, flushes), on: loop)
         directory.flusher.sync(flushes.map(\.request.ticket), on: loop) { failure in
             let (writeBack, flushes) = bound.take()
@@ -253,20 +256,21 @@ package final class LogWriteBack {
     }
 
     private func writeManifests(of jobs: [Job]) {
-        let updates = directory.isOffline ? [] : jobs.compactMap(\.log.manifestUpdate)
-        guard !updates.isEmpty else { return finish(jobs) }
+        guard !directory.isOffline else { return finish(jobs) }
+        let updates = jobs.map(\.log.manifestUpdate)
         let bound = LoopBound((self, jobs), on: loop)
         directory.writer.perform {
-            var (syncs, failure) = ([ManifestSync](), LogError?.none)
-            for update in updates {
+            var failure: LogError?
+            let syncs = updates.map { update -> ManifestSync? in
                 do throws(LogError) {
-                    if let sync = try update.write() { syncs.append(sync) }
+                    return try update?.write()
                 } catch {
                     // No record depends on the claim, and the log's next flush repeats the write.
                     if !error.isNotFound, !error.isResourceShortage { failure = error }
+                    return nil
                 }
             }
-            bound.post { [syncs, failure] writeBack, jobs in
+            bound.post { [failure] writeBack, jobs in
                 if let failure {
                     jobs[0].replica.flushWriteFailed(failure, in: writeBack.directory)
                 }
@@ -275,12 +279,18 @@ package final class LogWriteBack {
         }
     }
 
-    private func syncManifests(_ syncs: [ManifestSync], of jobs: [Job]) {
-        guard !syncs.isEmpty, !directory.isOffline else { return finish(jobs) }
+    /// - Parameter syncs: One element for each job. The element is nil if the job's manifest needs no sync.
+    private func syncManifests(_ syncs: [ManifestSync?], of jobs: [Job]) {
+        let paths = syncs.flatMap { $0?.paths ?? [] }
+        guard !paths.isEmpty, !directory.isOffline else { return finish(jobs) }
         let bound = LoopBound((self, jobs), on: loop)
-        directory.flusher.sync([], paths: syncs.flatMap(\.paths), on: loop) { failure in
+        directory.flusher.sync([], paths: paths, on: loop) { failure in
             let (writeBack, jobs) = bound.take()
-            if failure == nil { for sync in syncs { sync.completed() } }
+            if failure == nil, !writeBack.directory.isOffline {
+                for case (let job, let sync?) in zip(jobs, syncs) {
+                    job.replica.manifestSynced(sync)
+                }
+            }
             // Ignore a missing manifest, because its log was renamed. No record depends on this sync for durability.
             if let failure, failure.kind != .notFound {
                 jobs[0].replica.syncFailed(failure, in: writeBack.directory)

@@ -14,12 +14,14 @@ package protocol FlushableReplica: AnyObject {
     func syncFailed(_ error: FileError, in directory: LogDirectoryHandle)
     /// Applies a completed flush. `log` may be a former log of the replica.
     func flushCompleted(_ ticket: FlushRequest, of log: PartitionLog)
+    /// Applies a completed sync of a manifest, which may belong to a former log of the replica.
+    func manifestSynced(_ sync: ManifestSync)
 }
 
 /// The sync request of one partition.
 package struct PartitionSyncRequest {
     let partition: any FlushableReplica
-    package let ticket: FlushRequest
+    package private(set) var ticket: FlushRequest
     package let log: PartitionLog
 
     package init(_ partition: any FlushableReplica, _ log: PartitionLog, _ ticket: FlushRequest) {
@@ -27,6 +29,9 @@ package struct PartitionSyncRequest {
         self.ticket = ticket
         self.log = log
     }
+
+    /// Frees the memory of the batches that the request has written.
+    mutating func freeWrittenTail() { log.freeWrittenTail(of: &ticket) }
 
     /// True if the log was deleted or its replica moved to another directory.
     private var isLogClosed: Bool { log.isClosed }

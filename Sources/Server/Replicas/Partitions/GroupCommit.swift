@@ -234,4 +234,11 @@ extension Partition: FlushableReplica {
         acknowledged(upTo: log.durableOffset)
         if log.durableLogStartOffset > logStart { logStartBecameDurable() }
     }
+
+    package func manifestSynced(_ sync: ManifestSync) {
+        // The sync may cover a new log start offset. The commit that waits for that offset then finds no change.
+        let logStart = log.durableLogStartOffset
+        sync.completed()
+        if log.durableLogStartOffset > logStart { logStartBecameDurable() }
+    }
 }

@@ -61,7 +61,7 @@ extension Partition {
         let (directory, bound) = (directory, LoopBound((self, pending), on: context.loop))
         directory.flusher.sync([], paths: sync.paths, on: context.loop) { failure in
             let (partition, pending) = bound.take()
-            if failure == nil { sync.completed() }
+            if failure == nil, !directory.isOffline { partition.manifestSynced(sync) }
             // Ignore a missing manifest. Either the log was renamed, or the truncation writes the manifest again.
             if let failure, failure.kind != .notFound {
                 partition.syncFailed(failure, in: directory)

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Configuration
+internal import LogManager
 package import LogStorage
 internal import Metadata
 package import Model
@@ -262,9 +263,10 @@ extension Partition {
         guard !slice.isEmpty else { return [] }
         if slice.reachesTail {
             // A response keeps the tail's memory until the client reads it. While responses use much memory, the batches
-            // are therefore written now, and sent from their file.
+            // are therefore written now, and sent from their file. A full disk must not fail the read, and admits
+            // no new tails.
             let budget = context.node.responseBudget
-            if budget.used >= budget.copyLimit { try log.writeTail() }
+            if budget.used >= budget.copyLimit, !directory.isFull { try log.writeTail() }
             return slice.outgoingChunks(verifier(for: slice))
         }
         guard slice.count > Self.copiedRecordSetBytesMax || replicaManager.mayCopy(slice.count)

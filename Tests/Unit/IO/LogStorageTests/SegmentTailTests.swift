@@ -72,6 +72,45 @@ struct SegmentTailTests {
         #expect(unwrittenBytes(of: test) == 0 && budget.usedBytes == 0)
     }
 
+    @Test func `a flush frees the batches that it has written before its sync`() throws {
+        var (test, budget) = try makeLog()
+        try test.append([1])
+        var request = try #require(test.log.prepareFlush())
+        test.log.freeWrittenTail(of: &request)
+        try #require(request.hasTail && test.log.hasTail)
+        try request.writeTail()
+        test.log.freeWrittenTail(of: &request)
+        #expect(request.tail == nil && budget.usedBytes == 0 && test.log.durableOffset == 1)
+        try request.sync(on: test.system)
+        test.log.flushCompleted(request)
+        try test.crashAndStart()
+        #expect(try test.readAll().count == 2)
+    }
+
+    @Test func `buffered appends touch no file, and their write-back syncs the index files`() throws
+    {
+        var (test, _) = try makeLog(limit: 4 << 20)
+        var operations: [String] = []
+        test.system.fault = { operation, _ in
+            operations.append(operation)
+            return nil
+        }
+        while test.log.size < LogLimits.reserveFrom + 10_000 {
+            try test.append([1], size: 5_000)
+            test.log.journaledCommitCompleted(try #require(test.log.prepareJournaledCommit()))
+        }
+        #expect(operations == [])
+        let request = try #require(test.log.prepareWriteBack())
+        #expect(
+            Set(request.files.map(\.path))
+                == Set([.log, .offsetIndex, .timeIndex].map(test.log.active.path)))
+        #expect(test.log.active.offsetIndex.pendingCount == 0)
+        // The index entries are in their files before the batches, which a crash then loses.
+        try test.crashAndStart(keepEverything: true)
+        try test.append([2])
+        #expect(try test.readAll().count == 2 && test.log.health.isWhole)
+    }
+
     enum Cause: CaseIterable {
         case noBudget, fullBudget, largeCommit, scarceDescriptors, releasedDiskSpace
     }
@@ -148,6 +187,18 @@ struct SegmentTailTests {
         _ = try test.log.append(&batch, epoch: 0, now: 1_000)
         try #require(test.log.hasTail)
         #expect(try test.log.deleteOldSegments(highWatermark: 2, now: test.system.now) == nil)
+    }
+
+    @Test func `retention deletes expired segments while a full disk rejects the tail`() throws {
+        var (test, _) = try makeLog()
+        try test.log.roll(now: 0)
+        try test.append([1], time: -1)
+        try #require(test.log.hasTail)
+        test.system.fault = { operation, path in
+            operation == "write" && path.hasSuffix(".log") ? .noSpace : nil
+        }
+        _ = try test.log.deleteOldSegments(highWatermark: 2, now: Timestamp(1 << 40))
+        #expect(test.log.logStartOffset == 1 && test.log.hasTail)
     }
 
     @Test(arguments: [true, false])
