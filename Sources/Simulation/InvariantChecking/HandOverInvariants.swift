@@ -43,7 +43,8 @@ struct HandOverInvariants {
     private func problemOfDirectory(at path: String, on disk: SimulatedDisk, of node: BrokerID)
         -> String?
     {
-        if OnDiskJournalView(disk, path).hasLiveEntries { return "its journal has live entries" }
+        let journal = OnDiskJournalView(disk, path, ignoresSyncs: false)
+        if journal.hasLiveEntries { return "its journal has live entries" }
         for name in disks.durableNames(of: node, in: path) {
             switch LogDirectoryName(name) {
             case .future:
