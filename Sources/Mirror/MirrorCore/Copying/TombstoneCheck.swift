@@ -5,10 +5,9 @@ package import Records
 /// The check that a mirror has missed no tombstone in a partition. The check runs after the mirror has read offset gaps
 /// that compaction left in the source (docs/design/mirror.md).
 ///
-/// The check reads the local log and the source cluster's log side by side. Compaction removes a committed value only
-/// if a later record has the same key. If the source lacks a value, and the local log has no later record with that
-/// key, the source has removed a tombstone before the mirror copied that tombstone. The result does not depend on
-/// `delete.retention.ms`.
+/// The check reads the local log and the source cluster's log side by side, and tracks the local values that the source
+/// lacks. If a tracked value remains in `LatestValues`, the source has removed a tombstone before the mirror copied
+/// that tombstone. The result does not depend on `delete.retention.ms`.
 package struct TombstoneCheck {
     package enum Verdict: Equatable {
         case pending
@@ -26,8 +25,8 @@ package struct TombstoneCheck {
     /// remaining records.
     private let keysMax: Int
     /// The local records that compaction has removed in the source cluster, and for which no later local record with
-    /// the same key has been found yet. Each entry maps the hash of the key to the record's offset.
-    private var removed: [Int: Offset] = [:]
+    /// the same key has been found yet.
+    private var removed = LatestValues()
     /// The end offset of the records that the current pass over the log checks.
     private var passEnd: Offset
     /// The offset up to which the check searches for later records with the keys in `removed`. This offset is a high
@@ -50,7 +49,7 @@ package struct TombstoneCheck {
     /// Moves the check past the records below a log start offset. These records need no check, because the mirror also
     /// deletes them from the local log.
     package mutating func skip(to start: Offset) {
-        if start > position { (position, removed) = (start, [:]) }
+        if start > position { (position, removed) = (start, LatestValues()) }
     }
 
     /// Compares the local records from `position` to `end` with the source cluster's records, and notes the records
@@ -73,13 +72,14 @@ package struct TombstoneCheck {
             let kept = try isKept ? [] : Self.offsets(in: counterparts)
             var cursor = try batch.records()
             while let record = try cursor.next() {
-                guard record.offset >= position, let key = record.key?.hashValue else { continue }
-                removed[key] = nil
-                guard !isKept, record.offset < passEnd, record.value != nil,
-                    !kept.contains(record.offset)
-                else { continue }
-                if removed.count < keysMax {
-                    removed[key] = record.offset
+                guard record.offset >= position, record.key != nil else { continue }
+                let isRemoved =
+                    !isKept && record.offset < passEnd && record.value != nil
+                    && !kept.contains(record.offset)
+                let canTrack = removed.count < keysMax
+                removed.add(record, inTransactionOf: nil, isTracked: isRemoved && canTrack)
+                guard isRemoved else { continue }
+                if canTrack {
                     extendSearch(to: highWatermark)
                 } else {
                     passEnd = record.offset
@@ -104,13 +104,13 @@ package struct TombstoneCheck {
     /// method starts the next pass.
     package mutating func conclude() -> Verdict {
         guard position >= passEnd, removed.isEmpty || position >= searchEnd else { return .pending }
-        let first = removed.values.min()
+        let first = removed.firstRetainedOffset
         if let first, first == suspect { return .missed(first) }
         guard first != nil || passEnd < checkedEnd else { return .passed }
         // A second pass over the log must confirm a missing tombstone, because this cluster's own compaction may have
         // removed the value and its tombstone during the first pass.
         (position, suspect) = (first ?? passEnd, first)
-        (removed, passEnd) = ([:], checkedEnd)
+        (removed, passEnd) = (LatestValues(), checkedEnd)
         return .pending
     }
 }

@@ -14,65 +14,46 @@ struct CommittedView {
         let isOpenTransaction: Bool
     }
 
-    private struct LatestRecord {
-        let offset: Offset
-        let isTombstone: Bool
-    }
-
-    private struct OpenTransaction {
-        let firstOffset: Offset
-        var records: [UInt64: LatestRecord] = [:]
-    }
-
     private let range: Range<Offset>
-    private let keyHashes: ClosedRange<UInt64>
-    private var committed: [UInt64: LatestRecord] = [:]
-    private var open: [ProducerID: OpenTransaction] = [:]
+    private var values: LatestValues
+    /// The first offset of each producer's open transaction.
+    private var openTransactions: [ProducerID: Offset] = [:]
 
     /// Creates an empty view of the records in `range`.
     ///
     /// - Parameter keyHashes: The hashes of the keys to include. A smaller range needs less memory.
     init(of range: Range<Offset>, keyHashes: ClosedRange<UInt64> = 0...UInt64.max) {
         self.range = range
-        self.keyHashes = keyHashes
+        values = LatestValues(keyHashes: keyHashes)
     }
 
     /// The number of keys, open transactions and uncommitted records that this value holds in memory.
-    var count: Int { open.values.reduce(committed.count) { $0 + 1 + $1.records.count } }
+    var count: Int { values.count + openTransactions.count }
 
     /// Applies the replica's next batch.
     mutating func add(_ batch: RecordBatchView) throws(RecordBatchError) {
         guard batch.baseOffset < range.upperBound else { return }
         guard !batch.isControl else {
-            guard let marker = try batch.endTransactionMarker(),
-                let transaction = open.removeValue(forKey: batch.producerID), marker.isCommit
-            else { return }
-            return committed.merge(transaction.records) { $0.offset > $1.offset ? $0 : $1 }
+            guard let marker = try batch.endTransactionMarker() else { return }
+            openTransactions[batch.producerID] = nil
+            return values.endTransaction(of: batch.producerID, isCommit: marker.isCommit)
         }
+        let producer = batch.isTransactional ? batch.producerID : nil
         var cursor = try batch.records()
         while let record = try cursor.next() {
-            guard range.contains(record.offset), let key = record.key else { continue }
-            if batch.header.isTransactional, open[batch.producerID] == nil {
-                open[batch.producerID] = OpenTransaction(firstOffset: record.offset)
+            guard range.contains(record.offset), record.key != nil else { continue }
+            if let producer, openTransactions[producer] == nil {
+                openTransactions[producer] = record.offset
             }
-            let hash = UInt64(truncatingIfNeeded: key.hashValue)
-            guard keyHashes.contains(hash) else { continue }
-            let latest = LatestRecord(offset: record.offset, isTombstone: record.value == nil)
-            if batch.header.isTransactional {
-                open[batch.producerID]?.records[hash] = latest
-            } else {
-                committed[hash] = latest
-            }
+            values.add(record, inTransactionOf: producer, isTracked: true)
         }
     }
 
     /// Returns the latest values and the open transactions that this replica has and the replica `other` does not have.
     func mismatches(with other: CommittedView) -> [Mismatch] {
-        let values = committed.filter { hash, record in
-            !record.isTombstone && other.committed[hash]?.offset != record.offset
-        }
-        let transactions = open.filter { other.open[$0]?.firstOffset != $1.firstOffset }
-        return values.map { Mismatch(offset: $1.offset, isOpenTransaction: false) }
-            + transactions.map { Mismatch(offset: $1.firstOffset, isOpenTransaction: true) }
+        let offsets = values.offsets(missingFrom: other.values)
+        let transactions = openTransactions.filter { other.openTransactions[$0] != $1 }
+        return offsets.map { Mismatch(offset: $0, isOpenTransaction: false) }
+            + transactions.map { Mismatch(offset: $1, isOpenTransaction: true) }
     }
 }

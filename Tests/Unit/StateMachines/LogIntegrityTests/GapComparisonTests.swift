@@ -85,6 +85,18 @@ struct GapComparisonTests {
                 "a value that is superseded before its commit",
                 [z, .transactional("a"), z, a, z, .marker(isCommit: true)], true, false
             ),
+            (
+                "a value that only an aborted record follows",
+                [z, z, a, z, .transactional("a"), .marker(isCommit: false)], true, true
+            ),
+            (
+                "a value that a committed transaction supersedes",
+                [z, z, a, z, .transactional("a"), .marker(isCommit: true)], true, false
+            ),
+            (
+                "a value that an open transaction may supersede",
+                [z, z, a, z, .transactional("a")], true, false
+            ),
         ]
         for (name, entries, isCompacted, isLost) in cases {
             #expect(try findsLoss(in: entries, isCompacted: isCompacted) == isLost, "\(name)")
