@@ -26,6 +26,7 @@ RELEASE_FLAGS := -c release --static-swift-stdlib $(if $(DEBUG_INFO),,-debug-inf
 # Package.swift reads MARTLET_PROFILE, which only the quick build and the debug build set (decisions 0168 and 0303).
 unexport MARTLET_PROFILE
 QUICK_BUILD := $(BUILD)/quick
+SANITIZED_BUILD := $(BUILD)/sanitized
 # LIBRARIES are the dependencies of the martlet binary.
 LIBRARIES := build-essential curl pkg-config python3 zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libre2-dev \
 	libssl-dev libedit-dev libpcre2-dev libkrb5-dev libcurl4-openssl-dev libmicrohttpd-dev libjs-chart.js \
@@ -74,7 +75,8 @@ BIOME := $(BUILD)/biome/bin/biome
 	unit seeds integration ci-deps test-packages ci-packages all-packages core-python deps-notice \
 	simulate simulate-soak simulate-mutants fuzz lint api format bench failover-bench counts cluster \
 	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist dist-test docker-image docker-test clean help \
-	coverage seaweedfs opensearch mysql helm console-screenshots docs release-check kubernetes kubernetes-test capture-histories game-day
+	coverage seaweedfs opensearch mysql helm console-screenshots docs release-check kubernetes kubernetes-test capture-histories game-day \
+	thread-sanitizer
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{ printf "make %-16s %s\n", $$1, $$2 }' Makefile
@@ -258,6 +260,11 @@ game-day: executables python ## break 100 clusters, and compare the verdict of `
 	cd Tests/Integration && MARTLET_BINARY=$(abspath $(TESTED)) $(abspath $(PYTHON)) -m support.game_day \
 	  $(if $(SEEDS),--seeds $(SEEDS)) $(if $(JOBS),--jobs $(JOBS))
 
+thread-sanitizer: test-packages python ## run process tests of the broker's threads under ThreadSanitizer, as root; TESTS=names, BINARY=path of a sanitized build
+	$(if $(BINARY),,@MARTLET_PROFILE=test MARTLET_TARGETS=martlet $(SWIFT_BUILD) $(DEBUG_FLAGS) --sanitize=thread \
+	  --scratch-path $(SANITIZED_BUILD) --product martlet)
+	$(PYTHON) Tests/Runner/thread_sanitizer.py $(or $(BINARY),$(SANITIZED_BUILD)/debug/martlet) $(TESTS)
+
 quick-test: core-python ## run the commands of the README and of the quickstart on the quick profile
 	@$(RUN_TESTS) --stage quick
 
@@ -318,15 +325,17 @@ format: python $(BIOME) ## format the Swift, Python and JavaScript code
 	$(BIOME) format --write
 	swift format --in-place --parallel --recursive Package.swift Sources Tests docs/examples/streams
 
-# The parts kafka, openmessaging and tiered need no other executable than martlet.
+# These parts need no other executable than martlet.
+BROKER_BENCHMARKS := kafka openmessaging tiered peak batch-cost event-loops rolling-restart
 bench: $(if $(BINARY),,build) python java ## measure speed and memory; QUICK=1 ONLY=parts CELL=word RUNS=n BINARY=… AGAINST=host:port,… KAFKA_HOME=… DEBEZIUM_HOME=…
-	@for product in $(if $(filter kafka openmessaging tiered,$(ONLY)),,ClientBench PlannerBench StreamsScenarios); do \
+	@for product in $(if $(filter-out $(BROKER_BENCHMARKS),$(subst $(COMMA), ,$(or $(ONLY),all))),ClientBench PlannerBench StreamsScenarios); do \
 	  $(SWIFT_BUILD) $(RELEASE_FLAGS) --product $$product; \
 	done
 	KAFKA_HOME='$(KAFKA_HOME)' Tests/Bench/run $(abspath $(or $(BINARY),$(BUILD)/release/martlet)) $(PYTHON) \
 	  --output $(BUILD)/bench $(if $(QUICK),--quick) \
 	  $(if $(WARM_UP),--warm-up '$(WARM_UP)') $(if $(TRIALS),--trials '$(TRIALS)') $(if $(DURATION),--seconds '$(DURATION)') \
 	  $(if $(ONLY),--only '$(ONLY)') $(if $(CELL),--cell '$(CELL)') $(if $(RUNS),--runs '$(RUNS)') $(if $(RATE),--rate '$(RATE)') \
+	  $(if $(AXIS),--axis '$(AXIS)') $(if $(BASELINE),--baseline '$(BASELINE)') $(if $(REPLICAS),--replicas '$(REPLICAS)') \
 	  $(if $(STREAMS_SCALE),--streams-scale '$(STREAMS_SCALE)') $(if $(STATE_MB),--state-mb '$(STATE_MB)') \
 	  $(if $(AGAINST),--against '$(AGAINST)') $(if $(AGAINST_PIDS),--against-pids '$(AGAINST_PIDS)')
 	$(if $(ONLY)$(CELL)$(AGAINST),,@$(MAKE) --no-print-directory debezium-bench)

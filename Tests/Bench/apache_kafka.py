@@ -101,6 +101,11 @@ class ComparedCluster:
             ),
         )
 
+    def make_durable(self, topic):
+        """Lets an existing topic sync every replica before an acknowledgement."""
+        ((name, value),) = SYNC_CONFIGS[self.cluster.implementation].items()
+        self.cluster.tool("configs", "--alter", "--topic", topic, "--add-config", f"{name.replace('_', '.')}={value}")
+
     def delete(self, topic):
         """Deletes the topic, and waits until its files are gone, so that their removal cannot disturb a run."""
         self.cluster.tool("topics", "--delete", "--topic", topic)

@@ -1,6 +1,6 @@
 """Measures broker throughput, latency, memory, startup and failover on this machine and prints one table.
 
-Nothing is asserted. Each figure is the median of several runs, with the minimum and maximum. The floor is the minimum
+No figure is asserted. Each figure is the median of several runs, with the minimum and maximum. The floor is the minimum
 cost that any broker has on this machine (floor.c). It is measured between the runs, because the machine's speed varies
 from minute to minute. If a benchmark fails, the failure is reported, the others still run, and the exit status is 1.
 """
@@ -21,14 +21,17 @@ sys.path.insert(0, HERE)
 
 import apache_kafka  # noqa: E402
 import backup  # noqa: E402
+import batch_cost  # noqa: E402
 import client_bench  # noqa: E402
 import console_bench  # noqa: E402
 import counts  # noqa: E402
 import group_bench  # noqa: E402
 import lifecycle  # noqa: E402
 import openmessaging  # noqa: E402
+import peak  # noqa: E402
 import planner  # noqa: E402
 import registry  # noqa: E402
+import rolling_restart  # noqa: E402
 import streams  # noqa: E402
 import tiered_storage  # noqa: E402
 from cells import BASE, CELLS  # noqa: E402
@@ -59,6 +62,8 @@ PARTS = {
     "failover": (lifecycle.failover, 5, 20),
     "curves": (curves, 30, 5),
     "scale": (scale, 60, 10),
+    "batch-cost": (batch_cost.builds, 0, 90),
+    "event-loops": (batch_cost.event_loops, 0, 80),
     "client": (client_bench.measure, 5, 20),
     "groups": (groups, 100, 0),
     "counts": (requests, 25, 0),
@@ -135,6 +140,8 @@ def plan(options):
     ]
     if not options.against and not options.cell:
         arguments = {
+            "batch-cost": [options.seconds, options.baseline],
+            "event-loops": [options.seconds],
             "streams": [options.streams_scale],
             "streams-recovery": [options.state_mb],
             "tiered": [options.programs],
@@ -150,6 +157,10 @@ def plan(options):
         tasks += apache_kafka.plan(options)
     if "openmessaging" in chosen:
         tasks += openmessaging.plan(options)
+    if "peak" in chosen:
+        tasks += peak.plan(options)
+    if "rolling-restart" in chosen:
+        tasks.append(("rolling-restart", 240, functools.partial(rolling_restart.measure, report, options.replicas)))
     return tasks
 
 
@@ -183,7 +194,7 @@ def perform(tasks, report, output):
 
 def read_options():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parts = ("loads", "kafka", "openmessaging", *PARTS)
+    parts = ("loads", "kafka", "openmessaging", "peak", "rolling-restart", *PARTS)
     parser.add_argument("--only", type=lambda text: text.split(","), help=f"parts: {', '.join(parts)}")
     parser.add_argument("--cell", default="", help="run only the workloads whose name contains this text")
     parser.add_argument("--runs", type=int, help="runs per workload (default: 3, or 1 with --quick)")
@@ -198,7 +209,10 @@ def read_options():
     parser.add_argument("--streams-scale", type=float, default=1, help="factor for the input size of `streams`")
     parser.add_argument("--state-mb", type=int, default=1000, help="megabytes of local state in `streams-recovery`")
     parser.add_argument("--warm-up", type=int, default=300, help="seconds of warm-up for each Kafka cluster")
-    parser.add_argument("--seconds", type=int, default=10, help="duration of each run in `openmessaging`")
+    parser.add_argument("--seconds", type=int, help="duration of each run (the default depends on the part)")
+    parser.add_argument("--axis", help="run only the shapes of `openmessaging` that vary this, such as `partitions`")
+    parser.add_argument("--baseline", type=os.path.abspath, help="another Martlet binary for `batch-cost`")
+    parser.add_argument("--replicas", type=int, default=rolling_restart.REPLICAS, help="size of `rolling-restart`")
     parser.add_argument("--rate", type=int, help="records/s of the shapes in `openmessaging` that vary no rate")
     parser.add_argument("--kafka-scale", type=float, default=1, help="factor for the record counts of `kafka`")
     parser.add_argument("--trials", type=int, default=5, help="failover trials per fault in `kafka`, or 0 for none")
@@ -208,7 +222,10 @@ def read_options():
     unknown = set(options.only or []) - set(parts)
     if unknown:
         parser.error(f"there is no part {', '.join(unknown)}")
-    if "kafka" in (options.only or []) and (reason := apache_kafka.missing_prerequisite()):
+    axes = {shape.axis for shape in openmessaging.SHAPES}
+    if options.axis and options.axis not in axes:
+        parser.error(f"there is no axis {options.axis}; the axes are: {', '.join(sorted(axes))}")
+    if {"kafka", "peak"} & set(options.only or []) and (reason := apache_kafka.missing_prerequisite()):
         parser.error(f"the comparison with Apache Kafka cannot run: {reason}")
     return options
 

@@ -10,7 +10,8 @@ class Load:
     # One of produce, fetch, catch-up (a follower replicates the whole log), or echo (end to end, from a producer to a
     # consumer at the log end).
     way: str = "produce"
-    # One of martlet (Martlet's perf tools), librdkafka (client.c), or none (one prebuilt batch, sent repeatedly).
+    # One of martlet (Martlet's perf tools), librdkafka (client.c), java (java_load.py), or none (one prebuilt batch,
+    # sent repeatedly).
     client: str = "martlet"
     records: int = 1_000_000
     size: int = 1024

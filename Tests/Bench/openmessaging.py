@@ -3,6 +3,7 @@
 Three nodes replicate keyed 1 KiB records with acks=all and linger.ms=1. Each node has its own loop-mounted file system.
 Each shape runs on Martlet with and without syncs. If KAFKA_HOME is set, it also runs on Apache Kafka with its defaults
 and with flush.messages=1. All latencies count from a record's scheduled send time.
+Like the OpenMessaging benchmark, the shapes with a fixed rate use Kafka's Java client.
 """
 
 import contextlib
@@ -14,9 +15,10 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from apache_kafka import KAFKA, MARTLET, ComparedCluster, distribution, warm_up
+from apache_kafka import KAFKA, MARTLET, ComparedCluster, distribution
 from cells import Load
-from loads import evict, prepared_topic, send
+from java_load import JavaLoad
+from loads import evict, send
 from support.cluster import many_descriptors
 from support.storage.small_disk import SKIP_REASON, SmallDisk
 from usage import cpu, prefault_memory
@@ -24,19 +26,11 @@ from usage import cpu, prefault_memory
 WRITE_LIMIT_FILE = "/sys/fs/cgroup/blkio/blkio.throttle.write_iops_device"
 DISK_MEBIBYTES = 8_192
 BASE = Load(
-    way="echo",
-    client="librdkafka",
-    partitions=100,
-    nodes=3,
-    replication=3,
-    acks="all",
-    linger=1,
-    rate=2_000,
-    keyed=True,
-    arguments=("socket.nagle.disable=true",),
+    way="echo", client="java", partitions=100, nodes=3, replication=3, acks="all", linger=1, rate=2_000, keyed=True
 )
-# librdkafka sends one request for each partition, which limits its rate. Martlet's producer combines the partitions in
-# one request, as the Java producer does.
+# The workload that writes and reads a backlog.
+BACKLOG = replace(BASE, way="produce", client="librdkafka", rate=0)
+# Martlet's producer combines the partitions in one request, as the Java producer does, but needs less CPU time.
 PEAK = replace(BASE, way="produce", client="martlet", rate=0)
 # The number of records that a workload without a rate sends for each second of the requested duration.
 PEAK_RECORDS_PER_SECOND = 50_000
@@ -44,6 +38,10 @@ PEAK_RECORDS_PER_SECOND = 50_000
 SYSTEMS = {MARTLET: ("martlet, not synced", "martlet"), KAFKA: ("kafka", "kafka, flush.messages=1")}
 # The estimated seconds in which a topic is created, prepared and deleted.
 SETUP_SECONDS = 10
+# The default duration of a run, in seconds.
+SECONDS = 10
+# Martlet compiles nothing at run time, so its warm-up serves only the client.
+WARM_UP_RATE, CLIENT_WARM_UP_SECONDS = 5_000, 30
 
 
 @dataclass(frozen=True)
@@ -153,55 +151,83 @@ class ClusterOnDisks:
                 os.posix_fadvise(image.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
-def measure_shape(cluster, shape, load, topic, options):
-    """Runs one shape on a new topic, and returns the figures of each run."""
-    servers, programs = cluster.side.servers, options.programs
-    reader = replace(load, way="fetch", rate=0, records=shape.backlog)
-    runs = []
-    with prepared_topic(cluster.side, load, topic, programs), ThreadPoolExecutor(1) as thread:
-        # A librdkafka workload with a rate first writes a record to every partition, which creates the log's files.
-        first = replace(BASE, records=1, clients=load.clients)
-        send(replace(reader if shape.backlog else first, way="produce"), servers, topic, programs)
-        for _ in range(options.runs):
+def measure_run(cluster, shape, topic, client, options):
+    """Runs one shape once, and returns its figures."""
+    servers, programs, seconds = cluster.side.servers, options.programs, options.seconds or SECONDS
+    load = replace(shape.load, records=(shape.load.rate or PEAK_RECORDS_PER_SECOND) * seconds)
+    reader = replace(BACKLOG, way="fetch", records=shape.backlog)
+    cluster.settle()
+    if shape.backlog:
+        cluster.evict(topic)
+    if not load.rate:
+        prefault_memory(load.volume * load.replication)
+    before = reading = None
+    with cluster.write_limit(), ThreadPoolExecutor(1) as thread:
+
+        def start():
+            nonlocal before, reading
+            before = cluster.usage()
+            reading = thread.submit(send, reader, servers, topic, programs) if shape.backlog else None
+
+        if load.rate:
+            done = client.run("echo", load, servers, topic, seconds, on_start=start)
+        else:
+            start()
+            done = send(load, servers, topic, programs)
+        figures = {"records/s": load.records / done["seconds"]}
+        used, written = (now - then for now, then in zip(cluster.usage(), before))
+        figures |= {"us/record": used * 1e6 / load.records, "written": written / 1e9 / load.volume}
+        if reading:
+            figures["read MB/s"] = reader.volume * 1e3 / reading.result()["seconds"]
+    # At the peak rate, latency only shows the length of the producer's queue.
+    for kind, key in (("ack", "publish_percentiles"), ("e2e", "percentiles")) if load.rate else ():
+        figures |= {f"{kind} p{name}": ms for name, ms in done[key].items()}
+    if load.rate:
+        figures["sustained"] = figures["records/s"] / load.rate
+    return figures
+
+
+def measure_shape(cluster, shape, topic, client, options):
+    """Measures one shape on a new topic, first without syncs and then with syncs."""
+    side, disk = cluster.side, cluster.disk
+    side.create(topic, shape.load)
+    if shape.backlog:
+        send(replace(BACKLOG, records=shape.backlog), side.servers, topic, options.programs)
+    for is_durable, system in zip((False, True), SYSTEMS[side.cluster.implementation]):
+        if is_durable:
+            side.make_durable(topic)
             cluster.settle()
-            if shape.backlog:
-                cluster.evict(topic)
-            if not load.rate:
-                prefault_memory(load.volume * load.replication)
-            with cluster.write_limit():
-                before = cluster.usage()
-                reading = thread.submit(send, reader, servers, topic, programs) if shape.backlog else None
-                done = send(load, servers, topic, programs)
-                figures = {"records/s": load.records / done["seconds"]}
-                seconds, written = (now - then for now, then in zip(cluster.usage(), before))
-                figures |= {"us/record": seconds * 1e6 / load.records, "written": written / 1e9 / load.volume}
-                if reading:
-                    figures["read MB/s"] = reader.volume * 1e3 / reading.result()["seconds"]
-            # At the peak rate, latency only shows the length of the producer's queue.
-            for kind, key in (("ack", "publish_percentiles"), ("e2e", "percentiles")) if load.rate else ():
-                figures |= {f"{kind} p{name}": ms for name, ms in done[key].items()}
-            runs.append(figures)
-    return runs
+        # A log's first write and its first sync create files, which a long-running broker has already done.
+        client.run("fill", BASE, side.servers, topic)
+        runs = [measure_run(cluster, shape, topic, client, options) for _ in range(options.runs)]
+        options.report.latencies(f"{disk.name}: {shape.name}", system, runs, point=(disk.name, shape.axis, shape.value))
+
+
+def warm_up(side, seconds, client):
+    """Runs a workload, so that the JIT compilers of the brokers and of the client optimize their code."""
+    side.create("warm-up", BASE)
+    client.run("echo", replace(BASE, rate=WARM_UP_RATE), side.servers, "warm-up", max(seconds, 1))
+    side.delete("warm-up")
 
 
 def measure(implementation, disk, shapes, options):
     """Measures the shapes on one system and one kind of disk. A shape that fails does not stop the other shapes."""
     with many_descriptors(), contextlib.ExitStack() as stack:
         cluster = ClusterOnDisks(stack, implementation, disk)
-        if implementation == KAFKA:
-            load = replace(BASE, rate=10_000, records=100_000)
-            warm_up(cluster.side, [load], options.warm_up, options.programs)
+        client = stack.enter_context(JavaLoad())
+        warm_up(cluster.side, warm_up_seconds(implementation, options), client)
         for index, shape in enumerate(shapes):
-            for is_durable, system in zip((False, True), SYSTEMS[implementation]):
-                name = f"{disk.name}: {shape.name}"
-                records = (shape.load.rate or PEAK_RECORDS_PER_SECOND) * options.seconds
-                load = replace(shape.load, durable=is_durable, records=records)
-                try:
-                    runs = measure_shape(cluster, shape, load, f"shape-{index}-{int(is_durable)}", options)
-                except (AssertionError, subprocess.TimeoutExpired) as error:
-                    options.report.failed(f"{name} ({system})", error)
-                    continue
-                options.report.latencies(name, system, runs, point=(disk.name, shape.axis, shape.value))
+            try:
+                measure_shape(cluster, shape, f"shape-{index}", client, options)
+            except (AssertionError, subprocess.TimeoutExpired) as error:
+                options.report.failed(f"{disk.name}: {shape.name} ({cluster.side.name})", error)
+            # The last topic disappears with the disks.
+            if index + 1 < len(shapes):
+                cluster.side.delete(f"shape-{index}")
+
+
+def warm_up_seconds(implementation, options):
+    return options.warm_up if implementation == KAFKA else min(options.warm_up, CLIENT_WARM_UP_SECONDS)
 
 
 def plan(options):
@@ -210,14 +236,15 @@ def plan(options):
     tasks = []
     for disk in DISKS:
         shapes = [shape.at_rate(options.rate) for shape in SHAPES if options.cell in f"{disk.name}: {shape.name}"]
+        shapes = [shape for shape in shapes if options.axis in (None, shape.axis)]
         if not shapes:
             continue
         if reason := disk.missing_prerequisite():
             options.report.failed(disk.name, reason)
             continue
         for implementation in implementations:
-            seconds = 2 * len(shapes) * (SETUP_SECONDS + options.runs * options.seconds)
-            seconds += options.warm_up if implementation == KAFKA else 0
+            seconds = 2 * len(shapes) * (SETUP_SECONDS + options.runs * (options.seconds or SECONDS))
+            seconds += warm_up_seconds(implementation, options)
             task = functools.partial(measure, implementation, disk, shapes, options)
             tasks.append((f"{implementation} on {disk.name}", seconds, task))
     return tasks

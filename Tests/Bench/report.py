@@ -23,6 +23,7 @@ COLUMNS = {
 # The name and description of each column of a latency row.
 LATENCY_COLUMNS = {
     "records/s": "the achieved rate",
+    "sustained": "the achieved rate relative to the scheduled rate; a lower figure than 1 means that a queue remained",
     "ack p50": "milliseconds from a record's scheduled send time until it is acknowledged",
     "ack p99": "",
     "ack p99.9": "",

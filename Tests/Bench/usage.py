@@ -28,6 +28,17 @@ def compiler_cpu(pid):
     return nanoseconds / 1e9
 
 
+def thread_times(pid):
+    """Returns the CPU seconds of each thread of a process, by thread ID."""
+    seconds = {}
+    for thread in os.listdir(f"/proc/{pid}/task"):
+        # A thread can end after the listing.
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            with open(f"/proc/{pid}/task/{thread}/schedstat") as statistics:
+                seconds[thread] = int(statistics.read().split()[0]) / 1e9
+    return seconds
+
+
 def machine_times():
     """Returns the steal ticks and the total ticks of all CPUs since boot."""
     with open("/proc/stat") as file:

@@ -19,6 +19,7 @@ import tempfile
 import time
 import typing
 
+import thread_sanitizer
 import tiers
 from scheduler import duration, say
 
@@ -118,6 +119,8 @@ def all_parts(table, simulator_sources, digests):
         f"SEEDS={first_seed + index * SEEDS_PER_PART}-{first_seed + (index + 1) * SEEDS_PER_PART - 1}"
         for index in range(SEED_PARTS)
     ]
+    sanitized_folders = {f"{tiers.PROCESS_TESTS}/{test.partition('/')[0]}" for test in thread_sanitizer.TESTS}
+    rolling_restart = ["make", "bench", "ONLY=rolling-restart", f"BINARY={BINARY}"]
     return [
         Part("build", ["make", "deps", "build", "debug-build"]),
         # The part `unit` includes the architecture tests, for which `make lint` would relink the test executable.
@@ -130,6 +133,8 @@ def all_parts(table, simulator_sources, digests):
         suite("containers", "docker-test", needs_container_engine, "Tests/Docker"),
         suite("kubernetes", "kubernetes-test", lambda: needs_root() or needs_container_engine(), "Tests/Kubernetes"),
         Part("interop", [*stages, "interop"], needs_kafka, binary_inputs(table, ["Tests/Interop"])),
+        Part("thread-sanitizer", ["make", "thread-sanitizer"], needs_root, binary_inputs(table, sanitized_folders)),
+        Part("rolling-restart", rolling_restart, needs_root, binary_inputs(table)),
         Part("fuzz", ["Tests/Fuzz/run", BINARY, "--minutes", "20"], inputs=binary_inputs(table)),
         *(
             Part(f"seeds-{index + 1}", ["make", "simulate", seeds], inputs=simulator())
