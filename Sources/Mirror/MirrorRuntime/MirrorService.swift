@@ -127,11 +127,11 @@ final class MirrorService: ClusterMirrorService {
         worker.coordinator?.complete(&report)
     }
 
-    func progress(ofMirror name: Identifier) -> MirrorObservation.Progress? {
+    func progress(ofMirror name: Identifier) -> MirrorHealthData.Progress? {
         guard let coordinator = workers[name]?.coordinator else { return nil }
         var report = ClusterMirrorReport()
         complete(&report, for: ClusterMirrorQuery(mirrorName: name))
-        return coordinator.observe(with: report)
+        return coordinator.healthData(with: report)
     }
 
     func copiesOffsets(of group: Identifier, inMirror name: Identifier) -> Bool {

@@ -1,2 +1,2 @@
-// `import Diagnostics` also provides the findings and the observations that `Health` declares.
+// `import Diagnostics` also provides the findings and the health data types that `Health` declares.
 @_exported public import Health

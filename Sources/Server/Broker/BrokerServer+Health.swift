@@ -12,19 +12,19 @@ extension BrokerServer {
     ///
     /// - Parameter runOnLoop: Runs a closure synchronously on one of the node's event loops.
     package func observeHealth(runOnLoop: (any EventLoop, () -> Void) -> Void)
-        -> ClusterObservations?
+        -> ClusterHealthData?
     {
-        var parts: [ShardObservations] = []
+        var parts: [ShardHealthData] = []
         for shard in shards {
-            runOnLoop(shard.loop) { parts.append(ShardObservations(of: shard.take())) }
+            runOnLoop(shard.loop) { parts.append(ShardHealthData(of: shard.take())) }
         }
-        var observations: ClusterObservations?
+        var healthData: ClusterHealthData?
         runOnLoop(cluster.loop) {
-            observations = ClusterObservations(
-                of: node, NodeObservations(of: node, brokerStorage, parts, on: cluster.loop),
-                ControlPlaneObservations(of: cluster.take(), node), includesMetadata: true,
+            healthData = ClusterHealthData(
+                of: node, NodeHealthData(of: node, brokerStorage, parts, on: cluster.loop),
+                ControlPlaneHealthData(of: cluster.take(), node), includesMetadata: true,
                 at: cluster.loop.now)
         }
-        return observations
+        return healthData
     }
 }

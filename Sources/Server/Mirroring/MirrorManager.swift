@@ -20,7 +20,7 @@ package protocol ClusterMirrorService: AnyObject {
     /// shard's report.
     func complete(_ report: inout ClusterMirrorReport, for query: ClusterMirrorQuery)
     /// Returns the progress of a mirror, or nil if this shard does not coordinate the mirror.
-    func progress(ofMirror name: Identifier) -> MirrorObservation.Progress?
+    func progress(ofMirror name: Identifier) -> MirrorHealthData.Progress?
     /// Returns true if the settings of a mirror select a group, so that the mirror copies the group's committed
     /// offsets.
     func copiesOffsets(of group: Identifier, inMirror name: Identifier) -> Bool
@@ -72,10 +72,10 @@ package final class MirrorManager {
 
     /// The state of all mirrors of the cluster, for the health report. Only the first shard returns the mirrors,
     /// because that shard runs the mirror coordinators.
-    package var observations: [MirrorObservation] {
+    package var healthData: [MirrorHealthData] {
         guard context.index == 0, !context.isClosed else { return [] }
         return context.image.clusterMirrorNames.map { name in
-            MirrorObservation(
+            MirrorHealthData(
                 name: name, coordinator: context.image.coordinator(ofMirror: name) ?? .none,
                 progress: service?.progress(ofMirror: name))
         }

@@ -283,7 +283,7 @@ package final class ClientConnection: ConnectionHandler {
         guard !isFromFollower, server.listener.kind == .broker else { return }
         server.context.node.health.recordClient(header.clientID)
         guard let generation = identity.tlsGeneration,
-            header.clientID != NodeObservations.localConsoleClientID
+            header.clientID != NodeHealthData.localConsoleClientID
         else { return }
         server.tlsAcceptance?.recordClient(of: generation)
     }

@@ -40,7 +40,7 @@ enum BackupRun {
         let topics = try selection(arguments)
         let backup = try BackupAccess(
             url: try arguments.required("to"), arguments, on: host, createsDirectory: true)
-        if configuration.onceTimeout != nil {
+        if configuration.oneTimeBackupTimeout != nil {
             InterruptHandler.exitOnSignal()
             try await checkCluster(client, arguments, on: host)
         }
@@ -55,7 +55,7 @@ enum BackupRun {
             service.take().run(then: then)
             InterruptHandler.onSignal { service.post { $0.stop() } }
         }
-        guard configuration.onceTimeout != nil else { return ExitCode.success }
+        guard configuration.oneTimeBackupTimeout != nil else { return ExitCode.success }
         guard !InterruptHandler.isInterrupted, let time = monitor.newestPointTime else {
             return ExitCode.interrupted
         }
@@ -101,7 +101,7 @@ enum BackupRun {
         guard arguments.has("once") || !arguments.has("timeout-ms") else {
             throw .usage("Option --timeout-ms can only be used with --once.")
         }
-        if arguments.has("once") { configuration.onceTimeout = timeout }
+        if arguments.has("once") { configuration.oneTimeBackupTimeout = timeout }
         return configuration
     }
 

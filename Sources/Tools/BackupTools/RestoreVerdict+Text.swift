@@ -10,7 +10,7 @@ extension RestoreVerdict {
     private var lines: [String] {
         let rows = topics.map { [$0.name.text, String($0.partitionCount), String($0.offsetCount)] }
         let restored = Set(topics.map(\.name))
-        let lost = (losses + shortenings).map {
+        let lost = (losses + largeRetentionDeletions).map {
             let hasReturned = $0.kind == .removed && restored.contains($0.topic)
             return
                 "\($0.sentence)\(hasReturned ? " A topic of that name was created or restored later." : "") "

@@ -104,7 +104,7 @@ class Timeouts(HealthCase):
         code, report = status(self.far, "--timeout-ms", "50000")
         self.assertEqual((code, report["health"]), (0, "healthy"), report)
 
-    def test_status_ends_at_its_timeout_and_reports_the_missing_observations_as_unverified(self):
+    def test_status_ends_at_its_timeout_and_reports_the_missing_health_data_as_unverified(self):
         proxy = self.start_behind(StallingProxy)
         self.cluster.create_topic("wide", 150)
         proxy.limit = 3_000

@@ -70,7 +70,7 @@ extension BackupSession {
     /// Returns the partitions in which a producer has an open transaction.
     package func partitions(withOpenTransactionOf producer: ProducerID) -> [TopicPartition] {
         includedPartitions.filter {
-            trackers[$0]?.progress.openRuns.contains { $0.producerID == producer } == true
+            trackers[$0]?.progress.openTransactions.contains { $0.producerID == producer } == true
         }
     }
 

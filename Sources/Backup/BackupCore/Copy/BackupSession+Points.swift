@@ -4,7 +4,7 @@ extension BackupSession {
     /// The state of one attempt to find the end offsets of a restore point. These offsets must form a `ConsistentCut`,
     /// which splits no transaction.
     struct Attempt {
-        var sweeps = SweepHistory()
+        var readings = HighWatermarkReadings()
         /// True if this attempt to take a restore point must be abandoned, for example because a log was compacted or
         /// truncated meanwhile.
         var isInvalid = false
@@ -41,10 +41,11 @@ extension BackupSession {
 
     /// Receives one reading of the high watermarks of all included partitions. The caller must not fetch records
     /// between `beginAttempt()` and the first reading.
-    package mutating func receive(sweep: [TopicPartition: Offset]) {
+    package mutating func receive(highWatermarks: [TopicPartition: Offset]) {
         for partition in includedPartitions {
             let position = trackers[partition]?.progress.position
-            if attempt?.sweeps.record(sweep[partition], of: partition, copiedEnd: position) == false
+            if attempt?.readings.record(
+                highWatermarks[partition], of: partition, copiedEnd: position) == false
             {
                 // The high watermark is missing or has decreased. The next fetch checks whether the log was truncated.
                 trackers[partition]?.confirmedEpoch = nil
@@ -55,8 +56,8 @@ extension BackupSession {
 
     /// Receives the producers for which no transaction marker was being written between the last reading of the high
     /// watermarks and the next reading.
-    package mutating func receive(settled: Set<ProducerID>) {
-        attempt?.sweeps.record(settled: settled)
+    package mutating func receive(producersWithoutPendingMarkers: Set<ProducerID>) {
+        attempt?.readings.record(producersWithoutPendingMarkers: producersWithoutPendingMarkers)
     }
 
     /// Searches for the end offsets of a restore point that splits no transaction (see `ConsistentCut`). Each log must
@@ -64,16 +65,16 @@ extension BackupSession {
     package func search(in topology: ClusterTopology) -> SearchResult {
         guard let attempt, !attempt.isInvalid else { return .invalid }
         let trackers = includedPartitions.compactMap { self.trackers[$0] }
-        let logs = trackers.map { (partition: $0.log.partition, runs: $0.runs) }
+        let logs = trackers.map { (partition: $0.log.partition, transactions: $0.transactions) }
         let cut: ConsistentCut
-        do { cut = try attempt.sweeps.cut(through: logs) } catch {
+        do { cut = try attempt.readings.cut(through: logs) } catch {
             return .undecided(error.partition, error.producerID)
         }
         var candidate = Candidate()
         for (index, tracker) in trackers.enumerated() {
             let partition = tracker.log.partition
             guard let id = logIDs[partition] else {
-                let offsets = tracker.groupOffsets(including: cut.includedRuns(of: index))
+                let offsets = tracker.groupOffsets(including: cut.includedTransactions(of: index))
                 candidate.groupOffsets.merge(offsets) { $1 }
                 continue
             }

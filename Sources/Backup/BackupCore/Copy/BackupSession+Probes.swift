@@ -213,7 +213,7 @@ extension BackupSession {
         let partition = tracker.log.partition
         let replacement = try gap.replacementBatches(
             in: partition,
-            aborting: tracker.progress.openRuns.map { ($0.producerID, $0.producerEpoch) },
+            aborting: tracker.progress.openTransactions.map { ($0.producerID, $0.producerEpoch) },
             leaderEpoch: max(tracker.progress.lastEpoch, .zero))
         guard let id = logIDs[partition],
             let read = try trackers[partition]?.read(SharedBytes(joining: replacement + [records]))

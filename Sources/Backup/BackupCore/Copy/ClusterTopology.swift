@@ -48,7 +48,7 @@ package struct TopicSelection {
     package init(matches: @escaping (Identifier) -> Bool) { self.matches = matches }
 
     /// Returns true if the backup copies a topic, or needs to know the topic's partition leaders.
-    package func isObserved(_ topic: Identifier) -> Bool {
+    package func needsMetadata(_ topic: Identifier) -> Bool {
         topic == Self.offsetsTopic || topic == Self.transactionsTopic
             || !Self.clusterSpecificTopics.contains(topic) && matches(topic)
     }

@@ -61,7 +61,7 @@ package struct LogTracker {
     var emptyLog: EmptyLog?
     var probes = LogProbes()
     /// The transactions whose commit or abort marker has been read since `holdChanges()`.
-    private var finishedRuns: [TransactionRun] = []
+    private var endedTransactions: [TransactionPart] = []
     /// The non-transactional offset commits that were read since `holdChanges()`.
     private var heldCommits: [OffsetCommit] = []
     private var isHolding = false
@@ -75,7 +75,8 @@ package struct LogTracker {
         self.log = log
         self.logStartOffset = logStartOffset
         self.lastBatch = lastBatch
-        self.progress = progress ?? LogProgress(position: .zero, lastEpoch: .none, openRuns: [])
+        self.progress =
+            progress ?? LogProgress(position: .zero, lastEpoch: .none, openTransactions: [])
     }
 
     /// Creates the tracker of a log that a cluster mirror copies. Such a log has no backup metadata.
@@ -95,7 +96,7 @@ package struct LogTracker {
 
     /// The open transactions in this log, preceded by the transactions that have ended since `holdChanges()`. The
     /// search for a `ConsistentCut` must decide whether to include each of these transactions.
-    package var runs: [TransactionRun] { finishedRuns + progress.openRuns }
+    package var transactions: [TransactionPart] { endedTransactions + progress.openTransactions }
 
     /// Returns the next fetch to send to the leader in `leaderEpoch`. The fetch requests the last copied batch again if
     /// that batch must be compared with the leader's log.
@@ -115,7 +116,7 @@ package struct LogTracker {
         LogCut(
             offsets: logStartOffset..<max(logStartOffset, progress.position),
             leaderEpoch: max(leaderEpoch, progress.lastEpoch),
-            markers: progress.openRuns.map {
+            markers: progress.openTransactions.map {
                 .init(producerID: $0.producerID, producerEpoch: $0.producerEpoch, isCommit: false)
             })
     }
@@ -128,15 +129,18 @@ package struct LogTracker {
     /// Every later `ConsistentCut` includes these commits and transactions.
     package mutating func releaseChanges() {
         isHolding = false
-        Self.merge(heldCommits + finishedRuns.filter(\.isCommitted).flatMap(\.commits), &commits)
-        (heldCommits, finishedRuns) = ([], [])
+        Self.merge(
+            heldCommits + endedTransactions.filter(\.isCommitted).flatMap(\.commits), &commits)
+        (heldCommits, endedTransactions) = ([], [])
     }
 
-    /// Returns the committed group offsets that result from applying the offset commits of the transactions in `runs`
-    /// to the offsets that the tracker has stored.
-    package func groupOffsets(including runs: [TransactionRun]) -> [GroupPartition: GroupOffset] {
+    /// Returns the committed group offsets that result from applying the offset commits of the transactions in
+    /// `transactions` to the offsets that the tracker has stored.
+    package func groupOffsets(including transactions: [TransactionPart]) -> [GroupPartition:
+        GroupOffset]
+    {
         var commits = commits
-        Self.merge(runs.flatMap(\.commits), &commits)
+        Self.merge(transactions.flatMap(\.commits), &commits)
         return commits.compactMapValues(\.value)
     }
 
@@ -156,7 +160,7 @@ package struct LogTracker {
         let skipped = progress.position..<start
         // Forget the open transactions. Each transaction either ends in the skipped range, or is tracked again from its
         // next batch.
-        progress = LogProgress(position: start, lastEpoch: .none, openRuns: [])
+        progress = LogProgress(position: start, lastEpoch: .none, openTransactions: [])
         lastBatch = nil
         return skipped
     }
@@ -197,7 +201,7 @@ package struct LogTracker {
     package mutating func read(_ records: SharedBytes) throws(BackupError) -> Read {
         var read = Read()
         var (next, last) = (progress, lastBatch)
-        var (finished, plainCommits): ([TransactionRun], [OffsetCommit]) = ([], [])
+        var (finished, plainCommits): ([TransactionPart], [OffsetCommit]) = ([], [])
         var sequence = RecordBatchSequence(records)
         var (start, end) = (0, 0)
         do {
@@ -228,8 +232,10 @@ package struct LogTracker {
                 let commits = isOffsetsLog ? try Self.commits(in: batch) : []
                 if !batch.header.isTransactional {
                     plainCommits += commits
-                } else if let run = try Self.track(batch, commits, in: &next.openRuns) {
-                    finished.append(run)
+                } else if let transaction = try Self.track(
+                    batch, commits, in: &next.openTransactions)
+                {
+                    finished.append(transaction)
                 }
                 next.position = batch.nextOffset
                 last = BatchFingerprint(lastOffset: batch.lastOffset, crc: batch.crc)
@@ -241,7 +247,7 @@ package struct LogTracker {
             )
         }
         (progress, lastBatch) = (next, last)
-        finishedRuns += finished
+        endedTransactions += finished
         heldCommits += plainCommits
         if !isHolding { releaseChanges() }
         read.batches = records[start..<end]
@@ -251,18 +257,20 @@ package struct LogTracker {
     /// Adds a transactional batch to its producer's open transaction. If the batch is a commit or abort marker, removes
     /// that transaction from `open` and returns the transaction.
     private static func track(
-        _ batch: RecordBatchView, _ commits: [OffsetCommit], in open: inout [TransactionRun]
-    ) throws(RecordBatchError) -> TransactionRun? {
+        _ batch: RecordBatchView, _ commits: [OffsetCommit], in open: inout [TransactionPart]
+    ) throws(RecordBatchError) -> TransactionPart? {
         let index = open.firstIndex { $0.producerID == batch.producerID }
         if batch.header.isControl {
             guard let index, let marker = try batch.endTransactionMarker() else { return nil }
-            var run = open.remove(at: index)
-            (run.markerOffset, run.isCommitted) = (batch.baseOffset, marker.isCommit)
-            return run
+            var transaction = open.remove(at: index)
+            (transaction.markerOffset, transaction.isCommitted) = (
+                batch.baseOffset, marker.isCommit
+            )
+            return transaction
         }
         guard let index else {
             open.append(
-                TransactionRun(
+                TransactionPart(
                     producerID: batch.producerID, producerEpoch: batch.producerEpoch,
                     offsets: batch.baseOffset..<batch.nextOffset, commits: commits))
             return nil

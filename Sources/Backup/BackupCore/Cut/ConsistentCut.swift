@@ -6,23 +6,22 @@ package import Model
 ///
 /// The algorithm uses three terms:
 ///
-/// - A *reading* (`sweep` in the code) lists the high watermark of every log. Each reading ends before the next reading
-///   starts.
-/// - A producer has *no pending markers* (`settled` in the code) if its transaction coordinator is not writing
-///   transaction markers for it. The coordinators are queried between each two readings.
-/// - A *run* consists of the batches that one transaction wrote to one partition.
+/// - A *reading* lists the high watermark of every log. Each reading ends before the next reading starts.
+/// - A producer has *no pending markers* if its transaction coordinator is not writing transaction markers for it. The
+///   coordinators are queried between each two readings.
+/// - A *part* of a transaction (`TransactionPart`) consists of the batches that the transaction wrote to one partition.
 ///
 /// The cut starts at the high watermarks of the first reading, and grows until these rules hold:
 ///
-/// 1. A committed run whose marker is inside the cut is included.
-/// 2. If a run is included, every other committed run of the same producer is included too, unless that other run
+/// 1. A committed part whose marker is inside the cut is included.
+/// 2. If a part is included, every other committed part of the same producer is included too, unless that other part
 ///    provably belongs to a later transaction.
-/// 3. If an included run commits group offsets, the records and transactions before these offsets are included too.
-/// 4. The cut contains all batches of an included run.
+/// 3. If an included part commits group offsets, the records and transactions before these offsets are included too.
+/// 4. The cut contains all batches of an included part.
 ///
-/// Transaction markers do not identify their transaction, so rule 2 may include more runs than are necessary.
+/// Transaction markers do not identify their transaction, so rule 2 may include more parts than are necessary.
 package struct ConsistentCut {
-    /// The input of the search for one log: the log's high watermarks and transactions. `runs` contains the
+    /// The input of the search for one log: the log's high watermarks and transactions. `transactions` contains the
     /// transactions that are still open at the end of the copied batches. It also contains the transactions that ended
     /// after the first reading of the high watermarks began.
     package struct Log {
@@ -30,15 +29,19 @@ package struct ConsistentCut {
         /// The log's high watermark at each reading, oldest first. The log has been copied up to the last of these high
         /// watermarks.
         let highWatermarks: [Offset]
-        let runs: [TransactionRun]
+        let transactions: [TransactionPart]
 
-        package init(partition: TopicPartition, highWatermarks: [Offset], runs: [TransactionRun]) {
-            (self.partition, self.highWatermarks, self.runs) = (partition, highWatermarks, runs)
+        package init(
+            partition: TopicPartition, highWatermarks: [Offset], transactions: [TransactionPart]
+        ) {
+            (self.partition, self.highWatermarks, self.transactions) = (
+                partition, highWatermarks, transactions
+            )
         }
 
         /// Returns the index of the first high watermark that is above `offset`. Returns the number of high watermarks
         /// if none is above `offset`, or if `offset` is nil.
-        func sweep(seeing offset: Offset?) -> Int {
+        func firstReading(above offset: Offset?) -> Int {
             offset.flatMap { offset in highWatermarks.firstIndex { offset < $0 } }
                 ?? highWatermarks.count
         }
@@ -51,9 +54,9 @@ package struct ConsistentCut {
         package let producerID: ProducerID
     }
 
-    private struct RunIndex: Hashable {
+    private struct PartIndex: Hashable {
         let log: Int
-        let run: Int
+        let part: Int
     }
 
     /// The end offset (exclusive) of the cut in each log.
@@ -61,33 +64,36 @@ package struct ConsistentCut {
     private let logs: [Log]
     /// For each interval between two readings of the high watermarks, the producers for which no transaction marker was
     /// being written.
-    private let settled: [Set<ProducerID>]
-    private var runsByProducer: [ProducerID: [RunIndex]] = [:]
+    private let producersWithoutPendingMarkers: [Set<ProducerID>]
+    private var partsByProducer: [ProducerID: [PartIndex]] = [:]
     private var logsByPartition: [TopicPartition: Int] = [:]
-    private var included: Set<RunIndex> = []
+    private var included: Set<PartIndex> = []
     /// The transactions that have been included in the cut, and whose effect on the other logs `applyRules(to:)` has
     /// not examined yet.
-    private var pending: [RunIndex] = []
+    private var pending: [PartIndex] = []
 
     /// Computes an end offset for each log, so that each transaction is either complete or absent.
     ///
-    /// - Parameter settled: For each interval between two readings of the high watermarks, the producers for which no
-    ///   transaction marker was being written. There must be at least one interval.
-    package init(of logs: [Log], settled: [Set<ProducerID>]) throws(Undecided) {
+    /// - Parameter producersWithoutPendingMarkers: For each interval between two readings of the high watermarks, the
+    ///   producers for which no transaction marker was being written. There must be at least one interval.
+    package init(of logs: [Log], producersWithoutPendingMarkers: [Set<ProducerID>])
+        throws(Undecided)
+    {
         self.logs = logs
-        self.settled = settled
+        self.producersWithoutPendingMarkers = producersWithoutPendingMarkers
         ends = logs.map { _ in .zero }
         for (log, entry) in logs.enumerated() {
             logsByPartition[entry.partition] = log
-            for (run, found) in entry.runs.enumerated() {
-                runsByProducer[found.producerID, default: []].append(RunIndex(log: log, run: run))
+            for (part, found) in entry.transactions.enumerated() {
+                partsByProducer[found.producerID, default: []].append(
+                    PartIndex(log: log, part: part))
             }
         }
         for log in logs.indices { extend(log, to: logs[log].highWatermarks[0]) }
         // When the high watermarks were first read, a transaction may have had its marker in one log but not yet in
         // another log. Include all batches that may belong to such a transaction.
-        for producer in runsByProducer.keys.sorted() {
-            for index in runsByProducer[producer] ?? [] where !isLater(index, thanMarkerIn: 0) {
+        for producer in partsByProducer.keys.sorted() {
+            for index in partsByProducer[producer] ?? [] where !isLater(index, thanMarkerIn: 0) {
                 try require(index)
             }
         }
@@ -95,93 +101,100 @@ package struct ConsistentCut {
     }
 
     /// Returns the committed transactions of one log that the cut includes. `log` is the index of the log.
-    package func includedRuns(of log: Int) -> [TransactionRun] {
-        logs[log].runs.indices.filter { included.contains(RunIndex(log: log, run: $0)) }
-            .map { logs[log].runs[$0] }
+    package func includedTransactions(of log: Int) -> [TransactionPart] {
+        logs[log].transactions.indices.filter { included.contains(PartIndex(log: log, part: $0)) }
+            .map { logs[log].transactions[$0] }
     }
 
     /// Returns the commit and abort markers that a restore must append to a log, for the transactions that are open at
     /// the cut's end offset.
     func markers(of log: Int) -> [LogCut.Marker] {
-        logs[log].runs.enumerated().compactMap { index, run in
-            guard run.offsets.lowerBound < ends[log], run.markerOffset ?? ends[log] >= ends[log]
+        logs[log].transactions.enumerated().compactMap { index, part in
+            guard part.offsets.lowerBound < ends[log], part.markerOffset ?? ends[log] >= ends[log]
             else { return nil }
             return LogCut.Marker(
-                producerID: run.producerID, producerEpoch: run.producerEpoch,
-                isCommit: included.contains(RunIndex(log: log, run: index)))
+                producerID: part.producerID, producerEpoch: part.producerEpoch,
+                isCommit: included.contains(PartIndex(log: log, part: index)))
         }
     }
 
-    private subscript(index: RunIndex) -> TransactionRun { logs[index.log].runs[index.run] }
+    private subscript(index: PartIndex) -> TransactionPart {
+        logs[index.log].transactions[index.part]
+    }
 
-    private mutating func applyRules(to index: RunIndex) throws(Undecided) {
-        let run = self[index]
-        let sweep = logs[index.log].sweep(seeing: run.markerOffset)
+    private mutating func applyRules(to index: PartIndex) throws(Undecided) {
+        let part = self[index]
+        let reading = logs[index.log].firstReading(above: part.markerOffset)
         // The first reading of the high watermarks that covers the marker may have missed batches of the transaction in
         // other logs. Only the following reading is certain to cover all batches, so that reading must exist.
-        guard sweep < settled.count else { throw undecided(index) }
-        extend(index.log, to: run.offsets.upperBound)
-        for other in runsByProducer[run.producerID] ?? [] where !included.contains(other) {
+        guard reading < producersWithoutPendingMarkers.count else { throw undecided(index) }
+        extend(index.log, to: part.offsets.upperBound)
+        for other in partsByProducer[part.producerID] ?? [] where !included.contains(other) {
             let followsInLog =
-                other.log == index.log && self[other].offsets.lowerBound > run.offsets.lowerBound
-            if followsInLog || self[other].producerEpoch > run.producerEpoch { continue }
-            if !isLater(other, thanMarkerIn: sweep) { try require(other) }
+                other.log == index.log && self[other].offsets.lowerBound > part.offsets.lowerBound
+            if followsInLog || self[other].producerEpoch > part.producerEpoch { continue }
+            if !isLater(other, thanMarkerIn: reading) { try require(other) }
         }
-        for commit in run.commits {
+        for commit in part.commits {
             guard let offset = commit.value?.offset,
                 let input = logsByPartition[commit.key.partition]
             else { continue }
-            includeInput(of: input, before: offset, visibleIn: sweep + 1)
+            includeInput(of: input, before: offset, visibleIn: reading + 1)
         }
     }
 
     /// Returns true if a producer's batches (`index`) provably belong to a later transaction than the producer's
-    /// markers that are below the high watermarks of one reading. `sweep` is the index of that reading of the high
+    /// markers that are below the high watermarks of one reading. `reading` is the index of that reading of the high
     /// watermarks.
-    private func isLater(_ index: RunIndex, thanMarkerIn sweep: Int) -> Bool {
-        let (log, run) = (logs[index.log], self[index])
+    private func isLater(_ index: PartIndex, thanMarkerIn reading: Int) -> Bool {
+        let (log, part) = (logs[index.log], self[index])
         // All batches of a transaction are below the high watermarks before the transaction's first marker is written.
         // Batches that first appear two or more readings of the high watermarks after the marker therefore belong to a
         // later transaction.
-        if log.sweep(seeing: run.offsets.lowerBound) > sweep + 1 { return true }
+        if log.firstReading(above: part.offsets.lowerBound) > reading + 1 { return true }
         // Once the coordinator has finished writing a transaction's markers, all these markers are below the high
         // watermarks. A marker that is still beyond the next reading of the high watermarks therefore belongs to a
         // later transaction.
-        let next = (sweep..<settled.count).first { settled[$0].contains(run.producerID) }
-        return next.map { log.sweep(seeing: run.markerOffset) > $0 + 1 } ?? false
+        let next = (reading..<producersWithoutPendingMarkers.count).first {
+            producersWithoutPendingMarkers[$0].contains(part.producerID)
+        }
+        return next.map { log.firstReading(above: part.markerOffset) > $0 + 1 } ?? false
     }
 
     /// Extends the cut of an input partition to the records that a consumer had read when it committed `offset`.
-    /// `sweep` is the index of a reading of the high watermarks beyond which the consumer cannot have read.
-    private mutating func includeInput(of log: Int, before offset: Offset, visibleIn sweep: Int) {
-        let end = min(offset, logs[log].highWatermarks[sweep])
+    /// `reading` is the index of a reading of the high watermarks beyond which the consumer cannot have read.
+    private mutating func includeInput(of log: Int, before offset: Offset, visibleIn reading: Int) {
+        let end = min(offset, logs[log].highWatermarks[reading])
         extend(log, to: end)
-        for (index, run) in logs[log].runs.enumerated()
-        where run.offsets.lowerBound < end && logs[log].sweep(seeing: run.markerOffset) <= sweep {
-            includeIfCommitted(RunIndex(log: log, run: index))
+        for (index, part) in logs[log].transactions.enumerated()
+        where part.offsets.lowerBound < end
+            && logs[log].firstReading(above: part.markerOffset) <= reading
+        {
+            includeIfCommitted(PartIndex(log: log, part: index))
         }
     }
 
     private mutating func extend(_ log: Int, to end: Offset) {
         guard end > ends[log] else { return }
         ends[log] = end
-        for (index, run) in logs[log].runs.enumerated() where run.markerOffset ?? end < end {
-            includeIfCommitted(RunIndex(log: log, run: index))
+        for (index, part) in logs[log].transactions.enumerated()
+        where part.markerOffset ?? end < end {
+            includeIfCommitted(PartIndex(log: log, part: index))
         }
     }
 
     /// Includes a producer's batches in the cut if they were committed, because they may belong to a transaction that
     /// the cut already includes. Throws if the transaction of these batches is still open.
-    private mutating func require(_ index: RunIndex) throws(Undecided) {
+    private mutating func require(_ index: PartIndex) throws(Undecided) {
         guard self[index].markerOffset != nil else { throw undecided(index) }
         includeIfCommitted(index)
     }
 
-    private mutating func includeIfCommitted(_ index: RunIndex) {
+    private mutating func includeIfCommitted(_ index: PartIndex) {
         if self[index].isCommitted, included.insert(index).inserted { pending.append(index) }
     }
 
-    private func undecided(_ index: RunIndex) -> Undecided {
+    private func undecided(_ index: PartIndex) -> Undecided {
         Undecided(partition: logs[index.log].partition, producerID: self[index].producerID)
     }
 }

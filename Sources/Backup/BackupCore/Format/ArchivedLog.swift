@@ -29,10 +29,12 @@ package struct LogProgress: Hashable, Sendable {
     /// truncation (KIP-320).
     package var lastEpoch: LeaderEpoch
     /// The transactions that are open at `position`.
-    package var openRuns: [TransactionRun]
+    package var openTransactions: [TransactionPart]
 
-    package init(position: Offset, lastEpoch: LeaderEpoch, openRuns: [TransactionRun]) {
-        (self.position, self.lastEpoch, self.openRuns) = (position, lastEpoch, openRuns)
+    package init(position: Offset, lastEpoch: LeaderEpoch, openTransactions: [TransactionPart]) {
+        (self.position, self.lastEpoch, self.openTransactions) = (
+            position, lastEpoch, openTransactions
+        )
     }
 }
 
@@ -62,8 +64,8 @@ package struct LogCut: Hashable, Sendable {
     package let markers: [Marker]
 }
 
-/// The batches that one transaction wrote to one partition.
-package struct TransactionRun: Hashable, Sendable {
+/// One partition's part of a transaction: the batches that the transaction wrote to that partition.
+package struct TransactionPart: Hashable, Sendable {
     package let producerID: ProducerID
     package var producerEpoch: Int16
     /// The range from the first batch to the end of the last batch. Other producers' batches may lie in between.
@@ -75,7 +77,7 @@ package struct TransactionRun: Hashable, Sendable {
     var commits: [OffsetCommit] = []
 }
 
-extension TransactionRun {
+extension TransactionPart {
     /// Creates the value for an open transaction that commits no group offsets.
     package init(of producerID: ProducerID, epoch: Int16, offsets: Range<Offset>) {
         self.init(producerID: producerID, producerEpoch: epoch, offsets: offsets)
@@ -151,13 +153,13 @@ extension LogProgress: BackupCodable {
     init(from reader: inout ByteReader) throws(DecodeError) {
         self.init(
             position: try reader.decode(), lastEpoch: try reader.decode(),
-            openRuns: try reader.decode())
+            openTransactions: try reader.decode())
     }
 
     func encode(to writer: inout ByteWriter) {
         writer.encode(position)
         writer.encode(lastEpoch)
-        writer.encode(openRuns)
+        writer.encode(openTransactions)
     }
 }
 
@@ -174,7 +176,7 @@ extension BatchFingerprint: BackupCodable {
 
 /// The encoding of a transaction omits the marker and the offset commits. The backup stores only open transactions
 /// outside `__consumer_offsets`, which have neither a marker nor offset commits.
-extension TransactionRun: BackupCodable {
+extension TransactionPart: BackupCodable {
     init(from reader: inout ByteReader) throws(DecodeError) {
         self.init(
             producerID: try reader.decode(), producerEpoch: try reader.int16(),

@@ -58,7 +58,9 @@ package struct LostRange: Sendable {
         if offsets.upperBound - offsets.lowerBound < open.count, let later = damage.progress[log],
             later.position >= offsets.upperBound
         {
-            let continuing = later.openRuns.filter { $0.offsets.lowerBound < offsets.lowerBound }
+            let continuing = later.openTransactions.filter {
+                $0.offsets.lowerBound < offsets.lowerBound
+            }
             aborted.removeAll { continuing.map(\.producerID).contains($0.producerID) }
         }
         do {

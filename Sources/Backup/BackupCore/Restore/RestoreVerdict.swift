@@ -51,7 +51,7 @@ package struct RestoreVerdict: Sendable {
     /// accept each loss with `--accept-loss` before a restore.
     package let losses: [BackupTimeline.Event]
     /// The events in which regular retention has removed most of a topic. These events do not stop a restore.
-    package let shortenings: [BackupTimeline.Event]
+    package let largeRetentionDeletions: [BackupTimeline.Event]
     /// The partitions that the backup could not read for this restore point, in ascending order.
     package let unreadPartitions: [(partition: TopicPartition, unread: UnreadPartition)]
     /// The topics whose `retention.ms` has elapsed since the restore point, so that a restored cluster deletes all
@@ -95,7 +95,7 @@ package struct RestoreVerdict: Sendable {
             $0.isLoss(at: point.manifest.newestClockTime)
                 && (isSelected($0.topic) || $0.kind == .unlistedLosses)
         }
-        shortenings = events.filter { $0.kind == .shortened && isSelected($0.topic) }
+        largeRetentionDeletions = events.filter { $0.kind == .shortened && isSelected($0.topic) }
         var warnings = point.state.omissions
         let configs = point.settings.topicConfigs
         let nonEmpty = wholeTopics.filter { $0.offsetCount > 0 }.map(\.name)

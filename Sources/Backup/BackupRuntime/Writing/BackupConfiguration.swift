@@ -11,7 +11,7 @@ package struct BackupConfiguration: Sendable {
     package var bytesPerSecond: Int64?
     /// The timeout of a one-time backup, or nil for a continuous backup. A one-time backup stops after one restore
     /// point, and fails if it makes no progress for this long.
-    package var onceTimeout: Duration?
+    package var oneTimeBackupTimeout: Duration?
     /// The size in bytes at which a backup object is uploaded without waiting for the next restore point. Up to two
     /// objects can be in memory at the same time.
     package var objectBytes = 32 << 20

@@ -12,7 +12,7 @@ internal import Ports
 package final class BackupService {
     /// The longest delay before a new backup chain replaces a damaged chain. The delay limits the load on the cluster
     /// if the store damages every chain.
-    private static let healingPauseMax = Duration.hours(1)
+    private static let chainReplacementDelayMax = Duration.hours(1)
 
     private let context: ChainWriter.Context
     private var writers: [Int64: ChainWriter] = [:] {
@@ -21,8 +21,8 @@ package final class BackupService {
     private var auditors: [Int64: ChainAuditor] = [:]
     /// The highest backup chain number that exists or has been started.
     private var newestChain: Int64 = 0
-    private var healingCount = 0
-    private var nextHealingTime = Instant.zero
+    private var chainReplacementCount = 0
+    private var nextChainReplacementTime = Instant.zero
     private var onEnd: BackupLocation.Completion<Void>?
     private var isDeleting = false
 
@@ -196,7 +196,7 @@ package final class BackupService {
         }
         writers[chain] = writer
         writer.start()
-        guard context.configuration.onceTimeout == nil else { return }
+        guard context.configuration.oneTimeBackupTimeout == nil else { return }
         auditors[chain] = ChainAuditor(
             session, in: location, interval: context.configuration.interval,
             lastStored: { writer.lastStoredSequence },
@@ -225,10 +225,12 @@ package final class BackupService {
             // point. The damaged chain can still restore all records that are not in the damaged object.
             if !writer.hasPoint { stopChain(name.chain) }
             report(error, at: name) { [self] in
-                let time = max(nextHealingTime, location.loop.now)
-                nextHealingTime =
-                    time + Duration.seconds(1).doubled(healingCount, upTo: Self.healingPauseMax)
-                healingCount = min(healingCount + 1, 16)
+                let time = max(nextChainReplacementTime, location.loop.now)
+                nextChainReplacementTime =
+                    time
+                    + Duration.seconds(1).doubled(
+                        chainReplacementCount, upTo: Self.chainReplacementDelayMax)
+                chainReplacementCount = min(chainReplacementCount + 1, 16)
                 location.loop.scheduleTimer(at: time) { [self] in
                     startChain(after: name.chain, clusterID: clusterID)
                 }
@@ -253,7 +255,7 @@ package final class BackupService {
         guard let retention = context.configuration.retention,
             manifest.newestPointTime - manifest.firstPointTime >= retention
         else {
-            if context.configuration.onceTimeout != nil { stop() }
+            if context.configuration.oneTimeBackupTimeout != nil { stop() }
             return
         }
         isDeleting = true

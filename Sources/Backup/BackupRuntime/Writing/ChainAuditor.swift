@@ -149,7 +149,7 @@ final class ChainAuditor {
                 onFinding?(.failed(location.failure(error)))
                 scheduleStep()
             case .success(let page):
-                let suspect = firstSuspect(in: page, before: end)
+                let suspect = firstMissingOrChangedObject(in: page, before: end)
                 if nextListed >= end { nextListed = 0 }
                 guard let suspect else { return then() }
                 check(suspect, advancing: nil) { _ in then() }
@@ -160,7 +160,7 @@ final class ChainAuditor {
     /// Compares one page of the listing with the backup chain's objects from `nextListed` on, and advances
     /// `nextListed`. Stops after the first object that is absent or has changed, and returns the sequence number of
     /// that object.
-    private func firstSuspect(in page: ObjectListing, before end: Int64) -> Int64? {
+    private func firstMissingOrChangedObject(in page: ObjectListing, before end: Int64) -> Int64? {
         let objects = Dictionary(page.objects.map { ($0.key, $0) }) { $1 }
         let lastKey = page.isTruncated ? page.objects.last?.key : nil
         while nextListed < end {

@@ -34,7 +34,7 @@ extension ChainWriter {
             self.configuration = configuration
             self.source = source
             var location = location
-            location.retryTimeout = configuration.onceTimeout
+            location.retryTimeout = configuration.oneTimeBackupTimeout
             self.location = location
             self.entropy = entropy
             self.onEvent = onEvent
@@ -89,10 +89,11 @@ extension ChainWriter {
         }
 
         /// Reports a failure, and returns true if the operation should be retried. The result is false only if a
-        /// one-time backup has made no progress for `onceTimeout`.
+        /// one-time backup has made no progress for `oneTimeBackupTimeout`.
         func shouldRetry(after error: BackupError) -> Bool {
             onEvent(.retrying(error))
-            return configuration.onceTimeout.map { location.loop.now - progressTime < $0 } ?? true
+            return configuration.oneTimeBackupTimeout.map { location.loop.now - progressTime < $0 }
+                ?? true
         }
     }
 }

@@ -19,7 +19,7 @@ final class ChainWriter {
     /// If one pass over all logs takes at least this long, the writer makes another pass before it takes the restore
     /// point. The group offsets and the topic list of the restore point are then recent. At most `passesMax` passes
     /// precede one restore point.
-    private static let shortPass = Duration.seconds(1)
+    private static let shortPassDuration = Duration.seconds(1)
     private static let passesMax = 3
     /// The pause before the high watermarks are read again. The pause lets the open transactions that prevent a restore
     /// point end.
@@ -55,7 +55,8 @@ final class ChainWriter {
         // `failureTimeout` excludes the whole partition from that restore point. A continuous backup waits longer, so
         // that it skips no offsets during a short outage of the remote storage.
         let timeout = context.configuration.failureTimeout
-        self.session.gapDelay = context.configuration.onceTimeout == nil ? timeout * 2 : timeout / 2
+        self.session.gapDelay =
+            context.configuration.oneTimeBackupTimeout == nil ? timeout * 2 : timeout / 2
     }
 
     var hasPoint: Bool { session.head.pointCount > 0 }
@@ -195,7 +196,7 @@ final class ChainWriter {
                         guard leaveOut(failed, because: error) else { return retry(after: error) }
                     }
                     session.completePass(startedAt: startTime)
-                    let isShort = loop.now - start < Self.shortPass
+                    let isShort = loop.now - start < Self.shortPassDuration
                     isShort || pass == Self.passesMax ? beginAttempt() : beginPass(number: pass + 1)
                 }
             }
@@ -313,40 +314,40 @@ final class ChainWriter {
             fetchedOffsets = offsets
             inheritTimeline()
             session.beginAttempt()
-            sweep(number: 1)
+            readHighWatermarks(number: 1)
         }
         guard !session.readsOffsetsTopic else { return begin([:]) }
         source.groupOffsets(in: topology, then: orRetry(begin))
     }
 
-    private func sweep(number: Int) {
+    private func readHighWatermarks(number: Int) {
         source.offsets(.latest, of: session.includedPartitions, in: topology) { [self] ends in
             if let error = ends.failure { return retry(after: error) }
-            session.receive(sweep: ends.values)
-            guard number % SweepHistory.sweepsPerSearch == 0 else {
+            session.receive(highWatermarks: ends.values)
+            guard number % HighWatermarkReadings.readingsPerSearch == 0 else {
                 return listProducers(after: number)
             }
             let time = loop.wallTime
             fetch(session.includedPartitions, upTo: ends.values) { [self] failure in
                 if let failure { return retry(after: failure) }
-                search(afterSweep: number, at: time)
+                search(afterReading: number, at: time)
             }
         }
     }
 
     private func listProducers(after number: Int) {
-        source.settledProducers(in: topology) { [self] in
-            session.receive(settled: $0)
-            sweep(number: number + 1)
+        source.producersWithoutPendingMarkers(in: topology) { [self] in
+            session.receive(producersWithoutPendingMarkers: $0)
+            readHighWatermarks(number: number + 1)
         }
     }
 
-    private func search(afterSweep number: Int, at time: Timestamp) {
+    private func search(afterReading number: Int, at time: Timestamp) {
         switch session.search(in: topology) {
         case .found(let candidate):
             source.confirm(
                 topology, then: orRetry { [self] in commit(candidate, at: time, unconfirmed: $0) })
-        case .undecided where number < SweepHistory.sweepsMax:
+        case .undecided where number < HighWatermarkReadings.readingsMax:
             schedule(at: loop.now + Self.undecidedPause) { [self] in listProducers(after: number) }
         case .undecided(let partition, let producer):
             let error = BackupError(
@@ -396,7 +397,9 @@ final class ChainWriter {
     /// once. The method sends nothing while a second writer makes a new full copy, because the waiting requests would
     /// delay that writer's requests.
     private func watchEmptyPartitions(until deadline: Instant) {
-        guard context.writerCount == 1, context.configuration.onceTimeout == nil else { return }
+        guard context.writerCount == 1, context.configuration.oneTimeBackupTimeout == nil else {
+            return
+        }
         source.watch(session.emptyPartitions, in: topology, until: deadline) { [self] ends in
             session.receive(watched: ends, now: loop.wallTime)
             return !isStopped && context.writerCount == 1

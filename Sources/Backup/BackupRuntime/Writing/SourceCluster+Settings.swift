@@ -61,7 +61,7 @@ extension SourceCluster {
     /// Reads the configs of `topics` and of the groups, the cluster-wide log configs, the ACLs and the quotas.
     func settings(of topics: [Identifier], then: @escaping Completion<ClusterSettings>) {
         let reading = Reading()
-        if isObserved[TopicSelection.shareStateTopic] != nil {
+        if needsMetadata[TopicSelection.shareStateTopic] != nil {
             reading.settings.omissions.append(
                 "The state of share groups is not in the backup. After a restore, a share group starts "
                     + "at its share.auto.offset.reset.")
@@ -307,7 +307,7 @@ extension SourceCluster {
             let name = Identifier("\(acl.resourceName)")
             if acl.patternType == PatternType.prefixed.rawValue {
                 patterns[Identifier("\(name)-")] = "the topics with the prefix \(name)"
-            } else if isObserved[name] == nil, selection.isObserved(name) {
+            } else if needsMetadata[name] == nil, selection.needsMetadata(name) {
                 patterns[name] = name.text
             }
         }

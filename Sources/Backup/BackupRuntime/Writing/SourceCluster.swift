@@ -48,7 +48,7 @@ package final class SourceCluster {
     /// For each broker whose last request has failed, the time of the first failure since the broker last responded.
     private var failingSince: [BrokerID: Instant] = [:]
     /// Caches whether each topic in the last metadata matches the topic filter, because matching a pattern is slow.
-    private(set) var isObserved: [Identifier: Bool] = [:]
+    private(set) var needsMetadata: [Identifier: Bool] = [:]
     /// The brokers from which the cluster's metadata can still be read. The first broker is used until
     /// `changeTopologySource()` removes that broker from the list.
     private var untriedBrokers: [BrokerID] = []
@@ -154,12 +154,12 @@ package final class SourceCluster {
 
     private func topology(of metadata: ClusterMetadata) throws(ClientError) -> ClusterTopology {
         var partitions: [TopicPartition: ClusterTopology.Partition] = [:]
-        let known = isObserved
-        (isObserved, listedPartitionCount) = ([:], 0)
+        let known = needsMetadata
+        (needsMetadata, listedPartitionCount) = ([:], 0)
         for name in metadata.topics.keys.sorted() {
             listedPartitionCount += metadata.topic(name).value?.partitions.count ?? 0
-            isObserved[name] = known[name] ?? selection.isObserved(name)
-            guard isObserved[name] == true else { continue }
+            needsMetadata[name] = known[name] ?? selection.needsMetadata(name)
+            guard needsMetadata[name] == true else { continue }
             let topic = try metadata.topic(name).get()
             for partition in topic.partitions {
                 partitions[TopicPartition(name, partition.partition)] = .init(
@@ -237,7 +237,7 @@ package final class SourceCluster {
 
     /// Sends ListTransactions to all brokers, and returns the producers for which no transaction coordinator is writing
     /// commit or abort markers. The result omits any producer that no coordinator lists.
-    package func settledProducers(
+    package func producersWithoutPendingMarkers(
         in topology: ClusterTopology, then: @escaping (Set<ProducerID>) -> Void
     ) {
         let request = ListTransactionsRequest()
@@ -250,10 +250,14 @@ package final class SourceCluster {
                 return then([])
             }
             let listed = results.flatMap { $0.value?.transactionStates ?? [] }
-            let settledStates = ["Empty", "Ongoing", "CompleteCommit", "CompleteAbort"]
-            let writing = listed.filter { !settledStates.contains($0.transactionState) }
-            let settled = Set(listed.map(\.producerID)).subtracting(writing.map(\.producerID))
-            then(Set(settled.map { ProducerID($0) }))
+            let statesWithoutPendingMarkers = [
+                "Empty", "Ongoing", "CompleteCommit", "CompleteAbort",
+            ]
+            let writing = listed.filter {
+                !statesWithoutPendingMarkers.contains($0.transactionState)
+            }
+            let producers = Set(listed.map(\.producerID)).subtracting(writing.map(\.producerID))
+            then(Set(producers.map { ProducerID($0) }))
         }
     }
 

@@ -73,8 +73,8 @@ package final class EventWriter {
         let derived = WriterID(
             derivedFrom: [name, settings[CaptureKeys.host], String(port)] + database)
         let id = checks.withState { state in
-            let id = state.ledger.writerID ?? derived
-            state.ledger.writerID = id
+            let id = state.tracker.writerID ?? derived
+            state.tracker.writerID = id
             return id
         }
         let context = [
@@ -89,10 +89,10 @@ package final class EventWriter {
     /// Restores the connector's `WriterID` from the stored source offset. The events that a verification creates then
     /// have the same ID as the task's events. Call this method before `identifyConnector`.
     package func restoreWriterID(from offset: SourceOffset?) throws(ConnectError) {
-        let key = TableCheckLedger.offsetKey
+        let key = TableCheckTracker.offsetKey
         guard let json = try offset?.json(of: key, named: key) else { return }
         checks.withState {
-            $0.ledger.writerID = TableCheckLedger(stored: json, settingsDigest: "").writerID
+            $0.tracker.writerID = TableCheckTracker(stored: json, settingsDigest: "").writerID
         }
     }
 

@@ -6,10 +6,10 @@ internal import TextFormats
 /// The component with which a capture task requests *checks*, which are background comparisons of a table with its
 /// topic (docs/design/capture.md).
 ///
-/// This class also stores the results (the `TableCheckLedger`) in the task's source offsets, and handles the requests
+/// This class also stores the results (the `TableCheckTracker`) in the task's source offsets, and handles the requests
 /// of the verification threads. Only the task's thread may use this class.
 package final class CheckRequester {
-    package static let offsetKey = TableCheckLedger.offsetKey
+    package static let offsetKey = TableCheckTracker.offsetKey
     /// The name prefixes of the connector settings that do not affect the contents of change events. If any other
     /// setting changes, the task compares all tables with their topics again.
     private static let unrelatedSettings = [
@@ -19,7 +19,7 @@ package final class CheckRequester {
     ]
 
     package let warnings: TaskWarnings
-    /// The verification state of all tables (`TableCheckLedger`), serialized for the task's source offset.
+    /// The verification state of all tables (`TableCheckTracker`), serialized for the task's source offset.
     /// `finishBatch` updates this value.
     package private(set) var stored: String?
 
@@ -37,21 +37,21 @@ package final class CheckRequester {
         let relevant = settings.config.properties.filter { name, _ in
             !Self.unrelatedSettings.contains { name.hasPrefix($0) }
         }
-        settingsDigest = TableCheckLedger.digest(
+        settingsDigest = TableCheckTracker.digest(
             of: relevant.map { "\($0)=\($1)" }.sorted().joined(separator: "\n"))
         if let json = try offset?.json(of: Self.offsetKey, named: Self.offsetKey) {
-            let ledger = TableCheckLedger(stored: json, settingsDigest: settingsDigest)
-            checks.withState { $0.ledger = ledger }
+            let tracker = TableCheckTracker(stored: json, settingsDigest: settingsDigest)
+            checks.withState { $0.tracker = tracker }
         }
         warnings.onLostValue = { [checks] table, _ in
-            checks.withState { $0.ledger.recordLostValue(in: table) }
+            checks.withState { $0.tracker.recordLostValue(in: table) }
         }
         warnings.onWarning = { [checks] kind, subject in
             guard LossWarnings.lostChangeKinds.contains(kind) else { return }
             let event = "The task has warned of lost changes (\(kind))"
             checks.withState {
-                let isTable = $0.ledger.contains(subject)
-                $0.ledger.recordLostEvents(
+                let isTable = $0.tracker.contains(subject)
+                $0.tracker.recordLostEvents(
                     in: isTable ? subject : nil, because: event, isRecurring: isTable)
             }
         }
@@ -62,18 +62,18 @@ package final class CheckRequester {
     /// - Parameter tables: The captured tables.
     /// - Parameter existing: All tables of the database.
     package func update(
-        to tables: [(name: TableName, fingerprint: TableCheckLedger.Fingerprint)],
+        to tables: [(name: TableName, fingerprint: TableCheckTracker.Fingerprint)],
         existing: [TableName]
     ) {
-        var (fingerprints, topics) = ([String: TableCheckLedger.Fingerprint](), [String: String]())
+        var (fingerprints, topics) = ([String: TableCheckTracker.Fingerprint](), [String: String]())
         for (name, fingerprint) in tables where name.description != settings.signalTable {
             fingerprints[name.description] = fingerprint
             topics[name.description] = settings.topic(of: name)
             warnings.set("tableDropped", about: name.description, nil)
         }
         let removed = checks.withState { state in
-            let removed = state.ledger.update(to: fingerprints)
-            for (table, topic) in topics { state.ledger.assumeTopic(topic, of: table) }
+            let removed = state.tracker.update(to: fingerprints)
+            for (table, topic) in topics { state.tracker.assumeTopic(topic, of: table) }
             return removed
         }
         for name in Set(removed).subtracting(existing.map(\.description)).sorted() {
@@ -93,7 +93,7 @@ package final class CheckRequester {
         checks.withState { $0.visibility.confirmed = requested }
     }
 
-    func snapshotCompleted() { checks.withState { $0.ledger.requestChecksAfterSnapshot() } }
+    func snapshotCompleted() { checks.withState { $0.tracker.requestChecksAfterSnapshot() } }
 
     /// Serializes the tables' verification state into `stored` at the end of a batch. Also clears the warnings about
     /// lost changes if a user has requested that. Returns true if a verification is waiting for the task's next source
@@ -103,16 +103,16 @@ package final class CheckRequester {
             LossWarnings.clear(warnings, checks: checks)
         }
         let isSnapshotRunning = snapshots.first?.isPaused == false
-        let (ledger, isOffsetRequested) = checks.withState { [storedVersion] in
+        let (tracker, isOffsetRequested) = checks.withState { [storedVersion] in
             $0.isSnapshotRunning = isSnapshotRunning
             return (
-                $0.ledger.version == storedVersion ? nil : $0.ledger,
+                $0.tracker.version == storedVersion ? nil : $0.tracker,
                 exchange(&$0.isOffsetRequested, with: false)
             )
         }
-        if let ledger {
+        if let tracker {
             (stored, storedVersion) = (
-                ledger.stored(settingsDigest: settingsDigest), ledger.version
+                tracker.stored(settingsDigest: settingsDigest), tracker.version
             )
         }
         return isOffsetRequested

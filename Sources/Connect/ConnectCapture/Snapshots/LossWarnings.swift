@@ -71,6 +71,6 @@ package struct LossWarnings: Equatable {
 
     static func clear(_ warnings: TaskWarnings, checks: TableChecks) {
         warnings.removeAll(of: kinds + [explanationKind])
-        checks.withState { $0.ledger.acceptSuspicions() }
+        checks.withState { $0.tracker.acceptIncidents() }
     }
 }

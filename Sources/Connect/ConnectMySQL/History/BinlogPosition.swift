@@ -41,7 +41,7 @@ struct BinlogPosition: Equatable, SnapshotPosition {
     /// The snapshots that are running or waiting, in order.
     var snapshots: [SnapshotRequest] = []
     var scope = CaptureScope()
-    /// The serialized `TableCheckLedger`, which records which tables are known to match their topics.
+    /// The serialized `TableCheckTracker`, which records which tables are known to match their topics.
     var verifiedTables: String?
     var lossWarnings = LossWarnings()
     /// The progress within a transaction, if Debezium wrote the offset. The progress applies only to the first

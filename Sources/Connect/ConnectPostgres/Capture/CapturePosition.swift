@@ -40,7 +40,7 @@ struct CapturePosition: Equatable, SnapshotPosition {
     var streamOptions = ""
     /// The WAL position of the latest snapshot that has returned rows.
     var snapshotLSN = LSN.zero
-    /// The serialized `TableCheckLedger`, which records which tables are known to match their topics.
+    /// The serialized `TableCheckTracker`, which records which tables are known to match their topics.
     var verifiedTables: String?
     var lossWarnings = LossWarnings()
 

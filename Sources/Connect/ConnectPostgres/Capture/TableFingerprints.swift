@@ -42,7 +42,7 @@ struct TableFingerprints {
 
     /// Returns the tables that have a topic, and their fingerprints.
     func read() throws -> [(
-        table: PostgresCatalog.Table, fingerprint: TableCheckLedger.Fingerprint
+        table: PostgresCatalog.Table, fingerprint: TableCheckTracker.Fingerprint
     )] {
         let versions = try readVersions()
         let trees = Dictionary(grouping: coverage.tables, by: \.rootID)
@@ -63,7 +63,7 @@ struct TableFingerprints {
                 let logging = [String(table.id), versions[table.id]?.publication ?? ""] + omitted
                 return (
                     table,
-                    TableCheckLedger.Fingerprint(
+                    TableCheckTracker.Fingerprint(
                         definition: definition.joined(separator: " "),
                         logging: logging.joined(separator: " "),
                         storage: versions[table.id]?.toastTable)

@@ -16,7 +16,7 @@ package final class TableChecks: Sendable {
     }
 
     package struct State: Sendable {
-        package var ledger = TableCheckLedger()
+        package var tracker = TableCheckTracker()
         /// True while the task takes a snapshot, and until the task has first reported whether a snapshot is running.
         /// No background comparison of a table with its topic begins while this value is true.
         package var isSnapshotRunning = true
@@ -39,17 +39,17 @@ package final class TableChecks: Sendable {
         state.withLock { body(&$0) }
     }
 
-    /// Requests a comparison of a table with its topic. See `TableCheckLedger.requestCheck`.
+    /// Requests a comparison of a table with its topic. See `TableCheckTracker.requestCheck`.
     package func request(of table: String, because event: String) {
-        withState { $0.ledger.requestCheck(of: table, because: event) }
+        withState { $0.tracker.requestCheck(of: table, because: event) }
     }
 
-    /// Records that consumers may have missed events. See `TableCheckLedger.recordLostEvents`.
+    /// Records that consumers may have missed events. See `TableCheckTracker.recordLostEvents`.
     package func recordLostEvents(
         in table: String?, because event: String, isRecurring: Bool = false
     ) {
         withState {
-            $0.ledger.recordLostEvents(in: table, because: event, isRecurring: isRecurring)
+            $0.tracker.recordLostEvents(in: table, because: event, isRecurring: isRecurring)
         }
     }
 }

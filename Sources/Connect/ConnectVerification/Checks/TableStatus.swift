@@ -32,7 +32,7 @@ package struct TableStatus: Equatable, Sendable {
     }
 }
 
-extension TableCheckLedger {
+extension TableCheckTracker {
     /// The number of consecutive failed comparisons after which a table counts as unverified.
     private static let failuresMax = 4
 
@@ -51,8 +51,8 @@ extension TableCheckLedger {
         -> TableStatus
     {
         var (state, detail, warning) = (TableStatus.State.unverified, String?.none, String?.none)
-        let event = entry.suspicion.map { " \($0.event)." } ?? ""
-        let hasLostEvents = entry.suspicion?.hasLostEvents == true
+        let event = entry.incident.map { " \($0.event)." } ?? ""
+        let hasLostEvents = entry.incident?.hasLostEvents == true
         switch entry.outcome {
         case .equal where entry.request == nil && hasLostEvents:
             detail =
@@ -60,7 +60,7 @@ extension TableCheckLedger {
         case .equal where entry.request == nil: state = .verified
         case .equal, nil: detail = "The table needs a check, and verification.mode is off."
         case .differs(let rows, let repairObstacle):
-            (state, detail) = (.differs, repairObstacle ?? entry.suspicion.map { "\($0.event)." })
+            (state, detail) = (.differs, repairObstacle ?? entry.incident.map { "\($0.event)." })
             warning =
                 "The table \(table) differs from its topic in \(rows) \(rows == 1 ? "row" : "rows").\(event) "
                 + (repairObstacle ?? "Run martlet connect verify \(connector) --repair.")
@@ -70,7 +70,7 @@ extension TableCheckLedger {
         // Hold back the warning about an incident only if a pending comparison is likely to show that the table is
         // correct.
         let mayBeCleared = isChecking && !hasLostEvents && !entry.showsProblem
-        if state == .unverified, entry.suspicion != nil, !mayBeCleared {
+        if state == .unverified, entry.incident != nil, !mayBeCleared {
             let reason = isChecking ? "" : detail.map { " \($0)" } ?? ""
             warning =
                 "The topic of the table \(table) may be incomplete.\(event)\(reason) To compare the table with its "

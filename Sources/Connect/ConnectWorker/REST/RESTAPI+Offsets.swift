@@ -149,7 +149,7 @@ extension RESTAPI {
         let connector = try services.makeConnector()
         let isManaged = try (connector as? any SourceConnector)?.alterOffsets(offsets)
         if connector is any VerifiableSource {
-            offsets = try offsets.mapValues { try $0.map(TableCheckLedger.requestingChecks) }
+            offsets = try offsets.mapValues { try $0.map(TableCheckTracker.requestingChecks) }
         }
         try store.write(offsets, within: .seconds(60))
         return isManaged == true

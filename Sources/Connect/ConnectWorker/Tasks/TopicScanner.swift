@@ -46,14 +46,14 @@ final class TopicScanner {
     /// - Parameter select: Receives the names of all topics that the scanner may describe, and returns the names of
     ///   the topics to look up.
     func topicStates(select: ([String]) -> [String]) throws(ConnectError)
-        -> [String: TableCheckLedger.TopicState]
+        -> [String: TableCheckTracker.TopicState]
     {
         let topics = try admin.perform("list the topics") { try await $0.listTopics() }
         let ids = Dictionary(topics.map { ($0.name.text, "\($0.id)") }) { $1 }
         let ranges = try offsetRanges(of: select(ids.keys.sorted()))
-        var states: [String: TableCheckLedger.TopicState] = [:]
+        var states: [String: TableCheckTracker.TopicState] = [:]
         for (name, partitions) in Dictionary(grouping: ranges, by: \.key.topic.text) {
-            states[name] = TableCheckLedger.TopicState(
+            states[name] = TableCheckTracker.TopicState(
                 id: ids[name] ?? "", logStartOffsets: partitions.map(\.value.lowerBound.rawValue))
         }
         return states

@@ -39,7 +39,7 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
     /// The error that the status shows while the producer is stalled.
     private var stall: ConnectError?
     /// For a capture task, the state that the task shares with the threads that verify its tables. `publishedVersion`
-    /// is the version of the `TableCheckLedger` that the task's status currently shows.
+    /// is the version of the `TableCheckTracker` that the task's status currently shows.
     private var verified: (task: VerifiedTask, publishedVersion: Int?)?
 
     init(_ control: TaskThreadControl, _ services: PluginServices) throws(ConnectError) {
@@ -213,11 +213,11 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
     private func serveVerifications() throws(ConnectError) {
         guard let (connection, version) = verified else { return }
         let checks = connection.checks
-        if let ledger = checks.withState({ $0.ledger.version == version ? nil : $0.ledger }) {
+        if let tracker = checks.withState({ $0.tracker.version == version ? nil : $0.tracker }) {
             services.publish(
-                tables: ledger.statuses(
+                tables: tracker.statuses(
                     connector: services.connectorName, runsChecks: checks.settings.mode != .off))
-            verified?.publishedVersion = ledger.version
+            verified?.publishedVersion = tracker.version
         }
         guard connection.hasUnconfirmedRecords else { return }
         if stateMachine.boundary != nil {

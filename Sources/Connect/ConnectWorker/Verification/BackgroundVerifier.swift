@@ -39,12 +39,12 @@ enum BackgroundVerifier {
     /// with `verification.mode=off`, because the status then still shows the result of the last
     /// `martlet connect verify`.
     private static func detectRemovedRecords(of task: VerifiedTask, _ services: PluginServices) {
-        let ledger = task.checks.withState { $0.ledger }
-        guard ledger.hasTopics else { return }
+        let tracker = task.checks.withState { $0.tracker }
+        guard tracker.hasTopics else { return }
         do {
             let states = try TopicScanner(verifying: services).topicStates(
-                select: ledger.recordedTopics(among:))
-            task.checks.withState { $0.ledger.updateTopics(to: states, listedFor: ledger) }
+                select: tracker.recordedTopics(among:))
+            task.checks.withState { $0.tracker.updateTopics(to: states, listedFor: tracker) }
         } catch {
             if !task.end.isRequested { services.warn("tableCheckFailed", error) }
         }
@@ -54,7 +54,7 @@ enum BackgroundVerifier {
         let (settings, now) = (task.checks.settings, services.currentTimeMillis)
         let interval = Int64(settings.interval / .milliseconds(1))
         let due = task.checks.withState {
-            $0.isSnapshotRunning ? [] : $0.ledger.dueTables(now: now, interval: interval)
+            $0.isSnapshotRunning ? [] : $0.tracker.dueTables(now: now, interval: interval)
         }
         guard !due.isEmpty else { return }
         let options = VerificationOptions(
@@ -75,7 +75,7 @@ enum BackgroundVerifier {
         let end = services.currentTimeMillis
         task.checks.withState { state in
             for table in unchecked.sorted() {
-                state.ledger.record(.failed(cause), of: table, ticket: .intermediate, now: end)
+                state.tracker.record(.failed(cause), of: table, token: .intermediate, now: end)
             }
         }
     }

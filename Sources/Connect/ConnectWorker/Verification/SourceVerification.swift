@@ -9,7 +9,7 @@ final class SourceVerification {
     /// keys that change while it runs.
     private static let repairsMax = 3
     private static let detailLengthMax = 400
-    private static let undecided = TableCheckLedger.Outcome.failed(
+    private static let undecided = TableCheckTracker.Outcome.failed(
         "Some rows changed during the check, so the check could not decide whether they match their records."
     )
 
@@ -30,7 +30,7 @@ final class SourceVerification {
                 .failed, "Only a running task can repair a topic.",
                 remedy: "Resume or restart the connector, and repeat the command.")
         }
-        let ticket = session.task?.checks.withState { $0.ledger.ticket }
+        let token = session.task?.checks.withState { $0.tracker.token }
         let tables = try router.selectedTables()
         if let checks = session.task?.checks {
             // Wait until the task has written the events of all earlier changes. Otherwise an old event could arrive
@@ -43,10 +43,10 @@ final class SourceVerification {
         var isRepairUnfinished = false
         if session.options.repairs, let task = session.task, results.contains(where: \.hasFindings)
         {
-            record(results, ticket: .intermediate)
+            record(results, token: .intermediate)
             isRepairUnfinished = try repair(tables, scope: scope, results: &results, task: task)
         }
-        if let ticket { record(results, ticket: ticket, isRepairUnfinished: isRepairUnfinished) }
+        if let token { record(results, token: token, isRepairUnfinished: isRepairUnfinished) }
         for result in results { addWarnings(about: result) }
         return results
     }
@@ -56,7 +56,7 @@ final class SourceVerification {
         let states = try session.scanner.topicStates { $0.filter(topics.contains) }
         checks.withState { state in
             for table in tables where table.routingFailure == nil {
-                state.ledger.recordTopic(table.topic, state: states[table.topic], of: table.name)
+                state.tracker.recordTopic(table.topic, state: states[table.topic], of: table.name)
             }
         }
     }
@@ -110,7 +110,7 @@ final class SourceVerification {
             session.addWarning("\(result.topics[0]): \(obstacle)")
         }
         for table in result.tables
-        where session.task?.checks.withState({ $0.ledger.hasLostEvents(in: table) }) == true {
+        where session.task?.checks.withState({ $0.tracker.hasLostEvents(in: table) }) == true {
             session.addWarning(
                 "Consumers may have missed changes of \(table) that no comparison can find. The connector's status "
                     + "shows the cause until you run martlet connect clear-warnings.")
@@ -146,7 +146,7 @@ final class SourceVerification {
     }
 
     private func record(
-        _ results: [TableComparisonResult], ticket: TableCheckLedger.Ticket,
+        _ results: [TableComparisonResult], token: TableCheckTracker.ComparisonToken,
         isRepairUnfinished: Bool = false
     ) {
         guard let checks = session.task?.checks else { return }
@@ -165,23 +165,23 @@ final class SourceVerification {
             // If concurrent changes have prevented an exact count or a complete repair, show the differences that are
             // known, and repeat the check with a backoff as after a failure.
             let needsRetry =
-                ticket != .intermediate && result.differingCount > 0
+                token != .intermediate && result.differingCount > 0
                 && (result.hasUndecidedKeys || isRepairUnfinished || dependsOnFailedRouting(result))
             checks.withState { state in
                 for table in result.tables {
-                    state.ledger.record(
-                        outcome, of: table, ticket: needsRetry ? .intermediate : ticket, now: now,
+                    state.tracker.record(
+                        outcome, of: table, token: needsRetry ? .intermediate : token, now: now,
                         readingTime: readingTime)
                     guard needsRetry else { continue }
-                    state.ledger.record(
-                        Self.undecided, of: table, ticket: ticket, now: now,
+                    state.tracker.record(
+                        Self.undecided, of: table, token: token, now: now,
                         readingTime: readingTime)
                 }
             }
         }
     }
 
-    private func outcome(of result: TableComparisonResult) -> TableCheckLedger.Outcome {
+    private func outcome(of result: TableComparisonResult) -> TableCheckTracker.Outcome {
         let cause = result.skipCause.map { String($0.prefix(Self.detailLengthMax)) }
         if result.differingCount > 0 {
             return .differs(rows: result.differingCount, repairObstacle: repairObstacle(of: result))

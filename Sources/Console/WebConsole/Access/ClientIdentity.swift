@@ -20,7 +20,7 @@ final class ClientIdentity: Sendable {
     {
         var client = configuration
         client.clientID =
-            settings.node == nil ? "martlet-console" : NodeObservations.localConsoleClientID
+            settings.node == nil ? "martlet-console" : NodeHealthData.localConsoleClientID
         let lastModified = settings.node.map { node -> @Sendable () async -> Instant in
             { await node.recentChanges().lastModified }
         }

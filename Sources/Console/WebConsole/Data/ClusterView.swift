@@ -85,7 +85,7 @@ final class ClusterView: Sendable {
     /// If the metadata is stale, this method removes the unreachable brokers from the leaders and ISRs, as an active
     /// controller would. Otherwise the pages would show the replicas of these brokers as healthy.
     func observedTopology() async throws(ClientError) -> (
-        topology: Topology, brokers: BrokerObservations
+        topology: Topology, brokers: MonitoredBrokers
     ) {
         let topology = try await topology.value()
         let brokers = await monitor.observe(topology)

@@ -62,7 +62,7 @@ extension APICall {
         ])
     }
 
-    private static func metadataStatusJSON(of observed: BrokerObservations) -> JSONValue {
+    private static func metadataStatusJSON(of observed: MonitoredBrokers) -> JSONValue {
         object([
             "ageMs": observed.metadataAge?.inMilliseconds, "isStale": observed.isMetadataStale,
             "hasDiverged": observed.hasDivergedMetadata,
@@ -89,7 +89,7 @@ extension APICall {
                 "lastFetch": replica.lastFetch == .none ? nil : Optional(replica.lastFetch),
             ])
         }
-        let observed = quorum.observation
+        let observed = quorum.healthData
         return object([
             "leaderId": quorum.leaderID, "epoch": quorum.leaderEpoch.rawValue,
             "inactiveVoters": observed.absentVoters + observed.laggingVoters.map(\.id),
@@ -206,7 +206,7 @@ extension APICall {
         switch outcome {
         case .rejected(let error): throw error
         case .unreachable(let failures): [failures.noResponseFinding]
-        case .snapshot(let snapshot): HealthReport(snapshot.observations).findings
+        case .snapshot(let snapshot): HealthReport(snapshot.healthData).findings
         }
     }
 

@@ -11,7 +11,7 @@ extension APICall {
         guard case .snapshot(let snapshot) = outcome else {
             throw APIError(.unavailable, "No broker responds.")
         }
-        let observed = snapshot.observations
+        let observed = snapshot.healthData
         // Fail if no broker has returned its health data. An empty list would wrongly suggest that the cluster has no
         // mirror.
         guard observed.observedNodes.contains(where: \.isBroker) else {

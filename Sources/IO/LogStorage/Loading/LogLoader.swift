@@ -206,10 +206,11 @@ struct LogLoader {
         let committedEnd =
             local.manifest.head.isRecoveryPointStale ? .zero : salvage?.highWatermark ?? .zero
         let empty = Segment(
-            at: plan.cut?.segment ?? evidence.startOffset, in: log.directory, on: fileSystem,
+            at: plan.truncationPoint?.segment ?? evidence.startOffset, in: log.directory,
+            on: fileSystem,
             isOnDisk: false, now: now)
         let later = examined.map(\.segment).filter {
-            $0.baseOffset > plan.cut?.segment ?? Offset(.max)
+            $0.baseOffset > plan.truncationPoint?.segment ?? Offset(.max)
         }
         examined.removeLast(later.count)
         local.segments = examined.isEmpty ? [empty] : examined.map(\.segment)
@@ -220,13 +221,13 @@ struct LogLoader {
             segment.nextOffset = next.segment.baseOffset
         }
         for offsets in plan.missing { try log.insertPlaceholder(for: offsets, now: now) }
-        if let cut = plan.cut { log.active.spans = try log.active.spans(upTo: cut) }
+        if let point = plan.truncationPoint { log.active.spans = try log.active.spans(upTo: point) }
         restoreClaims(evidence, plan)
         // The manifest must durably record the loss before the truncation removes the damaged bytes that reveal it.
         if plan.loss != nil { try local.storeWithdrawal(by: .now) }
-        if let cut = plan.cut {
+        if let point = plan.truncationPoint {
             try cutLog(
-                at: cut, removing: later, isLoss: plan.loss != nil, committedEnd: committedEnd)
+                at: point, removing: later, isLoss: plan.loss != nil, committedEnd: committedEnd)
         }
     }
 

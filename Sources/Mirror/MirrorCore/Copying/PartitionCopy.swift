@@ -14,7 +14,7 @@ package struct PartitionCopy {
         package var offset = Offset.zero
         /// The batch that ends at `offset`, or nil if the log has no such batch.
         package var lastBatch: RecordBatchHeader?
-        package var openRuns: [TransactionRun] = []
+        package var openTransactions: [TransactionPart] = []
         package var maxProducerID = ProducerID.none
         /// True if the local log has offset gaps from the source cluster's compaction for which the check for missed
         /// tombstones (`TombstoneCheck`) may not have finished.
@@ -64,14 +64,14 @@ package struct PartitionCopy {
 
     /// The maximum number of ended transactions that are kept in memory for the search for a failover cut. Beyond this
     /// limit, these transactions are dropped, and the pending searches become invalid.
-    static let runsMax = 20_000
+    static let endedTransactionsMax = 20_000
     /// The largest number of producers in `inputTopics`. At this limit, the entry with the lowest producer ID is
     /// dropped.
     static let inputProducersMax = 10_000
-    /// The maximum number of entries in `milestones`, and the minimum time between two entries. While the list is full,
+    /// The maximum number of entries in `lagSamples`, and the minimum time between two entries. While the list is full,
     /// no entry is added, so the reported lag can exceed the real lag.
-    private static let milestonesMax = 600
-    private static let milestoneInterval = Duration.seconds(1)
+    private static let lagSamplesMax = 600
+    private static let lagSampleInterval = Duration.seconds(1)
     /// The largest lag of the mirror at which the topic's `delete.retention.ms` is still trusted. During a longer lag,
     /// that config may have been lowered and raised again without the mirror noticing.
     private static let trustedLagMax = Duration.seconds(2)
@@ -104,11 +104,11 @@ package struct PartitionCopy {
     /// source cluster's log start offset.
     package private(set) var outOfRangeOffset: Offset?
     private var tracker: LogTracker
-    private var finishedRuns: [TransactionRun] = []
+    private var endedTransactions: [TransactionPart] = []
     private var generationNumber: Int64
     /// Samples of the source cluster's high watermark that the copy has not reached yet, each with the time of its
     /// Fetch response. When the copy reaches a sample, the sample's time becomes `caughtUpTime`.
-    private var milestones: [(offset: Offset, time: Timestamp)] = []
+    private var lagSamples: [(offset: Offset, time: Timestamp)] = []
     /// The progress of the copy before it skipped records that the source cluster had deleted. The value is nil unless
     /// the local log still has to be advanced past the skipped offsets.
     private var beforeSkip: LogProgress?
@@ -127,7 +127,7 @@ package struct PartitionCopy {
         let last = end.lastBatch.flatMap { $0.recordCount > 0 || $0.hasProducerID ? $0 : nil }
         let progress = LogProgress(
             position: end.offset, lastEpoch: last?.partitionLeaderEpoch ?? .none,
-            openRuns: end.openRuns)
+            openTransactions: end.openTransactions)
         tracker = LogTracker(
             partition, progress: progress, lastBatch: last?.hasAllRecords == true ? last : nil)
         (self.partition, self.caughtUpTime) = (partition, caughtUpTime)
@@ -153,32 +153,34 @@ package struct PartitionCopy {
     }
 
     /// The transactions that have ended and have not been forgotten, followed by the open transactions.
-    package var runs: [TransactionRun] { finishedRuns + tracker.runs }
+    package var transactions: [TransactionPart] { endedTransactions + tracker.transactions }
 
     /// Forgets the transactions whose markers are below `offset`. The caller must ensure that the search for the next
     /// failover cut does not need these transactions.
-    package mutating func forgetRuns(endingBelow offset: Offset) {
-        finishedRuns.removeAll { $0.markerOffset ?? offset < offset }
+    package mutating func forgetTransactions(endingBelow offset: Offset) {
+        endedTransactions.removeAll { $0.markerOffset ?? offset < offset }
     }
 
     /// The group offsets that the mirror has read so far, if the partition belongs to `__consumer_offsets`.
     package var offsetsSnapshot: OffsetsSnapshot { OffsetsSnapshot(tracker: tracker) }
 
-    /// Moves the ended transactions from `tracker` to `finishedRuns`, so that `tracker` applies their offset commits at
-    /// once. Also updates `inputTopics`.
-    private mutating func collectRuns() {
-        for run in tracker.runs {
-            if run.markerOffset != nil { finishedRuns.append(run) }
-            let topics = run.inputTopics
-            if !topics.isEmpty { inputTopics[run.producerID, default: []].formUnion(topics) }
+    /// Moves the ended transactions from `tracker` to `endedTransactions`, so that `tracker` applies their offset
+    /// commits at once. Also updates `inputTopics`.
+    private mutating func collectEndedTransactions() {
+        for transaction in tracker.transactions {
+            if transaction.markerOffset != nil { endedTransactions.append(transaction) }
+            let topics = transaction.inputTopics
+            if !topics.isEmpty {
+                inputTopics[transaction.producerID, default: []].formUnion(topics)
+            }
         }
         tracker.releaseChanges()
         let excess = inputTopics.count - Self.inputProducersMax
         if excess > 0 {
             for producer in inputTopics.keys.sorted().prefix(excess) { inputTopics[producer] = nil }
         }
-        if finishedRuns.count > Self.runsMax {
-            finishedRuns = []
+        if endedTransactions.count > Self.endedTransactionsMax {
+            endedTransactions = []
             generationNumber += 1
         }
     }
@@ -253,7 +255,7 @@ package struct PartitionCopy {
         }
         tracker.holdChanges()
         let (start, read) = (position, try tracker.read(records))
-        collectRuns()
+        collectEndedTransactions()
         tracker.confirmedEpoch = fetch.leaderEpoch
         // Invalidate the pending searches for a failover cut. Compaction has removed a record because a later record
         // has the same key, and a cut at the offsets read earlier may end before that later record.
@@ -263,7 +265,8 @@ package struct PartitionCopy {
         if check != nil { checkMarkers(with: response) }
         var append = Append(recordCount: read.recordCount, hasGaps: read.hasGaps)
         if let skipped = beforeSkip, !read.batches.isEmpty || highWatermark == start {
-            append.batches = bridge(from: skipped, to: start, before: read.batches, now: now)
+            append.batches = gapFillingBatches(
+                from: skipped, to: start, before: read.batches, now: now)
             beforeSkip = nil
         }
         guard failure == nil else { return Append() }
@@ -293,11 +296,13 @@ package struct PartitionCopy {
         let stable = response.lastStableOffset
         // The last stable offset is never below the log start offset, even if an open transaction began earlier.
         guard position >= response.highWatermark, stable > response.logStartOffset,
-            let run = tracker.progress.openRuns.first(where: { $0.offsets.lowerBound < stable })
+            let transaction = tracker.progress.openTransactions.first(where: {
+                $0.offsets.lowerBound < stable
+            })
         else { return }
         failure =
             "The source's compaction has removed the marker of the transaction at offset "
-            + "\(run.offsets.lowerBound.rawValue) before that marker was copied."
+            + "\(transaction.offsets.lowerBound.rawValue) before that marker was copied."
     }
 
     /// Ends the check for missed tombstones if that check has a result. Sets `failure` if the local log lacks a
@@ -315,23 +320,24 @@ package struct PartitionCopy {
 
     // MARK: Deleted records
 
-    /// Returns the batches that bridge the gap between the local log's end and the source cluster's log start offset.
+    /// Returns the batches that fill the gap between the local log's end and the source cluster's log start offset.
     ///
     /// The deleted records may have included the markers of open transactions. These transactions would block
     /// `read_committed` consumers forever, so the result has an abort marker for each of them. If the source's log is
     /// empty, an empty batch gives the local log the source's end offset. The next failover cut moves the log start
     /// offset past all of these batches.
-    private mutating func bridge(
+    private mutating func gapFillingBatches(
         from old: LogProgress, to start: Offset, before batches: SharedBytes, now: Timestamp
     ) -> [SharedBytes] {
         let epoch = max(old.lastEpoch, .zero)
-        var bridge = old.openRuns.enumerated().map { index, run in
+        var filler = old.openTransactions.enumerated().map { index, transaction in
             RecordBatchBuilder.endTransaction(
                 EndTransactionMarker(isCommit: false, coordinatorEpoch: 0),
-                producerID: run.producerID, producerEpoch: run.producerEpoch, timestamp: now,
+                producerID: transaction.producerID, producerEpoch: transaction.producerEpoch,
+                timestamp: now,
                 offset: old.position + Int64(index), leaderEpoch: epoch)
         }
-        let end = old.position + Int64(bridge.count)
+        let end = old.position + Int64(filler.count)
         // The log start offset can lie inside the first batch.
         let limit =
             batches.isEmpty
@@ -341,22 +347,22 @@ package struct PartitionCopy {
                 "The source deleted the records before offset \(start.rawValue) while transactions "
                 + "were open, and the outcome of these transactions is unknown."
         } else if batches.isEmpty, end < start {
-            bridge.append(
+            filler.append(
                 RecordBatchBuilder.emptyBatch(at: start - 1, leaderEpoch: epoch, timestamp: now))
         }
-        return bridge
+        return filler
     }
 
     private mutating func updateCaughtUpTime(highWatermark: Offset, now: Timestamp) {
         if position >= highWatermark {
-            (caughtUpTime, isLagMeasured, milestones) = (now, true, [])
+            (caughtUpTime, isLagMeasured, lagSamples) = (now, true, [])
             return
         }
-        let reached = milestones.prefix { [position] in $0.offset <= position }
+        let reached = lagSamples.prefix { [position] in $0.offset <= position }
         if let last = reached.last { (caughtUpTime, isLagMeasured) = (last.time, true) }
-        milestones.removeFirst(reached.count)
-        let isDue = milestones.last.map { now - $0.time >= Self.milestoneInterval } ?? true
-        if isDue, milestones.count < Self.milestonesMax { milestones.append((highWatermark, now)) }
+        lagSamples.removeFirst(reached.count)
+        let isDue = lagSamples.last.map { now - $0.time >= Self.lagSampleInterval } ?? true
+        if isDue, lagSamples.count < Self.lagSamplesMax { lagSamples.append((highWatermark, now)) }
     }
 }
 
@@ -367,10 +373,10 @@ package struct OffsetsSnapshot {
     var position: Offset { tracker.progress.position }
     var count: Int { tracker.groupOffsetCount }
 
-    /// Returns the group offsets of the snapshot, updated with the offset commits of the transactions in `runs`. These
-    /// transactions have ended after the snapshot was taken.
-    func offsets(including runs: [TransactionRun]) -> [GroupPartition: GroupOffset] {
-        tracker.groupOffsets(including: runs)
+    /// Returns the group offsets of the snapshot, updated with the offset commits of the transactions in
+    /// `transactions`. These transactions have ended after the snapshot was taken.
+    func offsets(including transactions: [TransactionPart]) -> [GroupPartition: GroupOffset] {
+        tracker.groupOffsets(including: transactions)
     }
 }
 

@@ -16,7 +16,7 @@ package struct CopyProgress {
     /// The offset below which the destination has committed the copied batches.
     let committedEnd: Offset
     let maxProducerID: Int64
-    let runs: [TransactionRun]
+    let transactions: [TransactionPart]
     let dataEnd: Offset
     let isLagging: Bool
     /// The transactional producers that have written to the copied part of the log.
@@ -28,7 +28,9 @@ package struct CopyProgress {
     /// Creates the progress of a partition of `__consumer_offsets`, which the coordinator reads without storing it.
     package init(_ copy: PartitionCopy, now: Timestamp) {
         (generation, position, committedEnd) = (copy.generation, copy.position, copy.position)
-        (maxProducerID, runs, dataEnd) = (copy.maxProducerID.rawValue, copy.runs, copy.dataEnd)
+        (maxProducerID, transactions, dataEnd) = (
+            copy.maxProducerID.rawValue, copy.transactions, copy.dataEnd
+        )
         isLagging = now - copy.caughtUpTime >= Self.lagMax
         (producers, inputTopics) = (Set(copy.inputTopics.keys), copy.inputTopics)
     }
@@ -38,25 +40,28 @@ package struct CopyProgress {
         (position, committedEnd) = (Offset(report.logEndOffset), Offset(report.highWatermark))
         (maxProducerID, dataEnd) = (report.maxProducerID, Offset(report.dataEndOffset))
         isLagging = report.lagMs >= Self.lagMax.inMilliseconds
-        runs = report.runs.map { reported in
+        transactions = report.runs.map { reported in
             let end = max(reported.firstOffset, reported.endOffset)
-            var run = TransactionRun(
+            var transaction = TransactionPart(
                 of: ProducerID(reported.producerID), epoch: reported.producerEpoch,
                 offsets: Offset(reported.firstOffset)..<Offset(end))
-            run.markerOffset = reported.markerOffset < 0 ? nil : Offset(reported.markerOffset)
-            run.isCommitted = reported.isCommitted
-            return run
+            transaction.markerOffset =
+                reported.markerOffset < 0 ? nil : Offset(reported.markerOffset)
+            transaction.isCommitted = reported.isCommitted
+            return transaction
         }
-        producers = Set(report.producers.map { ProducerID($0.producerID) } + runs.map(\.producerID))
+        producers = Set(
+            report.producers.map { ProducerID($0.producerID) } + transactions.map(\.producerID))
     }
 }
 
 extension ClusterMirrorReport.Run {
-    package init(_ run: TransactionRun) {
+    package init(_ transaction: TransactionPart) {
         self.init(
-            producerID: run.producerID.rawValue, producerEpoch: run.producerEpoch,
-            firstOffset: run.offsets.lowerBound.rawValue,
-            endOffset: run.offsets.upperBound.rawValue,
-            markerOffset: run.markerOffset?.rawValue ?? -1, isCommitted: run.isCommitted)
+            producerID: transaction.producerID.rawValue, producerEpoch: transaction.producerEpoch,
+            firstOffset: transaction.offsets.lowerBound.rawValue,
+            endOffset: transaction.offsets.upperBound.rawValue,
+            markerOffset: transaction.markerOffset?.rawValue ?? -1,
+            isCommitted: transaction.isCommitted)
     }
 }

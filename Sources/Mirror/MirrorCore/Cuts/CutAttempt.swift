@@ -7,7 +7,7 @@ package import Model
 ///
 /// The coordinator creates the attempt from the current progress of the copies, the group offsets and the source's log
 /// start offsets. The coordinator then reads all high watermarks of the source several times, and adds each reading as
-/// a `Sweep`.
+/// a `HighWatermarkReading`.
 package struct CutAttempt {
     /// The group offsets that were read before the first reading of the high watermarks.
     package enum GroupOffsets {
@@ -19,10 +19,10 @@ package struct CutAttempt {
         case fetched([GroupPartition: GroupOffset])
     }
 
-    struct Sweep {
+    struct HighWatermarkReading {
         /// The producers for which no transaction marker was being written, according to a request between the previous
         /// reading of the high watermarks and this reading. See `ConsistentCut`.
-        let settled: Set<ProducerID>
+        let producersWithoutPendingMarkers: Set<ProducerID>
         let highWatermarks: [TopicPartition: Offset]
     }
 
@@ -36,11 +36,11 @@ package struct CutAttempt {
     /// The partitions for which this attempt can still yield a failover cut. Each entry has the values of
     /// `CopyProgress.generation` and `CopyProgress.position` at the start of the attempt.
     private var copies: [TopicPartition: (generation: Int64, position: Offset)] = [:]
-    private(set) var sweeps: [Sweep] = []
+    private(set) var readings: [HighWatermarkReading] = []
     /// The sequence number of this attempt to find a failover cut. `CutHistory` assigns ascending numbers.
     var number = 0
-    /// True if the requests for the high watermarks have overlapped in time. Their order of execution then rests on an
-    /// assumption about the network delay to the source cluster's brokers (see `OverlappingSweeps`).
+    /// True if the requests for the high watermarks were pipelined. Their order of execution then rests on an
+    /// assumption about the network delay to the source cluster's brokers (see `PipelinedReadings`).
     package var assumesLinkDelay = false
     /// The last high watermarks before an earlier confirmation of the topology, on which this attempt relies. The value
     /// is nil if the source's brokers confirm the topology after this attempt's own readings.
@@ -63,19 +63,24 @@ package struct CutAttempt {
 
     /// The partitions whose high watermarks must be read next, in ascending order.
     package var partitions: [TopicPartition] { copies.keys.sorted() }
-    package var sweepCount: Int { sweeps.count }
+    package var readingCount: Int { readings.count }
 
     /// Adds a reading of the high watermarks. This attempt can no longer yield a failover cut for a partition whose
     /// high watermark is missing or has decreased.
     ///
-    /// - Parameter settled: The producers for which no transaction marker was being written, according to a request
-    ///   between the previous reading and this reading.
-    package mutating func receive(sweep: [TopicPartition: Offset], settled: Set<ProducerID>) {
-        let previous = sweeps.last?.highWatermarks
+    /// - Parameter producersWithoutPendingMarkers: The producers for which no transaction marker was being written,
+    ///   according to a request between the previous reading and this reading.
+    package mutating func receive(
+        highWatermarks: [TopicPartition: Offset], producersWithoutPendingMarkers: Set<ProducerID>
+    ) {
+        let previous = readings.last?.highWatermarks
         copies = copies.filter { partition, copy in
-            sweep[partition].map { $0 >= previous?[partition] ?? copy.position } ?? false
+            highWatermarks[partition].map { $0 >= previous?[partition] ?? copy.position } ?? false
         }
-        sweeps.append(Sweep(settled: settled, highWatermarks: sweep))
+        readings.append(
+            HighWatermarkReading(
+                producersWithoutPendingMarkers: producersWithoutPendingMarkers,
+                highWatermarks: highWatermarks))
     }
 
     /// Returns true if the source's brokers must confirm the topology after the readings.
@@ -95,10 +100,12 @@ package struct CutAttempt {
         -> Bool
     {
         guard let confirmedHighWatermarks, !copy.producers.isEmpty,
-            let end = sweeps.last?.highWatermarks[partition]
+            let end = readings.last?.highWatermarks[partition]
         else { return false }
         return confirmedHighWatermarks[partition] != end
-            || copy.runs.contains { $0.offsets.lowerBound < end && $0.markerOffset ?? end >= end }
+            || copy.transactions.contains {
+                $0.offsets.lowerBound < end && $0.markerOffset ?? end >= end
+            }
     }
 
     var fetchedOffsets: [GroupPartition: GroupOffset]? {
@@ -133,7 +140,7 @@ package struct CutAttempt {
 
     func status(of partition: TopicPartition, _ copy: CopyProgress?) -> Status {
         guard let copy, let initial = copies[partition], copy.generation == initial.generation,
-            let end = sweeps.last?.highWatermarks[partition],
+            let end = readings.last?.highWatermarks[partition],
             !hasUnconfirmedTransactions(in: partition, copy)
         else { return .invalid }
         return copy.committedEnd >= end ? .reached : .behind
@@ -147,6 +154,6 @@ package struct CutAttempt {
     func isPending(for partition: TopicPartition, _ copy: CopyProgress) -> Bool {
         guard let initial = copies[partition]?.generation, copy.generation ?? initial == initial
         else { return false }
-        return copy.committedEnd < sweeps.last?.highWatermarks[partition] ?? .zero
+        return copy.committedEnd < readings.last?.highWatermarks[partition] ?? .zero
     }
 }

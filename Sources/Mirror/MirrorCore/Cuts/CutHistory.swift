@@ -50,7 +50,7 @@ package struct CutHistory {
     package var attemptCount: Int { attempts.count }
 
     /// A warning for the operator if a recent failover cut may rely on an assumption about the network delay to the
-    /// source cluster's brokers (see `OverlappingSweeps`). Otherwise the value is nil.
+    /// source cluster's brokers (see `PipelinedReadings`). Otherwise the value is nil.
     package var linkDelayWarning: String? {
         guard attempts.contains(where: \.assumesLinkDelay) else { return nil }
         return

@@ -49,7 +49,9 @@ package struct CutSelection {
     /// A result lists the partitions that have got a cut. It also lists the transactions in `__consumer_offsets` that
     /// these cuts include.
     private var completed:
-        [Int: (partitions: Set<TopicPartition>, offsetRuns: [TopicPartition: [TransactionRun]])] =
+        [Int: (
+            partitions: Set<TopicPartition>, offsetTransactions: [TopicPartition: [TransactionPart]]
+        )] =
             [:]
 
     /// Computes the newest possible failover cuts from the attempts in `history`.
@@ -79,12 +81,12 @@ package struct CutSelection {
     /// at these cuts.
     package func makeCut() -> MirrorCut {
         var cut = found
-        for (index, (partitions, runs)) in completed {
+        for (index, (partitions, transactions)) in completed {
             var offsets: [GroupPartition: GroupOffset] = [:]
             switch history.attempts[index].groupOffsets {
             case .snapshots(let snapshots, let isComplete):
                 for (partition, snapshot) in snapshots.sorted(by: { $0.key < $1.key }) {
-                    offsets.merge(snapshot.offsets(including: runs[partition] ?? [])) { $1 }
+                    offsets.merge(snapshot.offsets(including: transactions[partition] ?? [])) { $1 }
                 }
                 if !isComplete { cut.lacksGroups = true }
             case .fetched(let fetched):
@@ -257,7 +259,7 @@ package struct CutSelection {
         }
         // The first high watermark must not be below the stored failover cut, because the destination's leaders forget
         // the transactions that ended below that cut.
-        return members.first { attempt.sweeps[0].highWatermarks[$0.name] ?? .none < $0.storedEnd }
+        return members.first { attempt.readings[0].highWatermarks[$0.name] ?? .none < $0.storedEnd }
             .map { .belowStoredCut($0.name) }
     }
 
@@ -267,11 +269,15 @@ package struct CutSelection {
         of partitions: [TopicPartition], attempts indexes: Range<Int>, producers: Set<ProducerID>
     ) -> Obstacle? {
         let attempt = history.attempts[indexes.lowerBound]
-        var sweeps = SweepHistory()
-        for (index, sweep) in history.attempts[indexes].flatMap(\.sweeps).enumerated() {
-            if index > 0 { sweeps.record(settled: sweep.settled) }
+        var readings = HighWatermarkReadings()
+        for (index, reading) in history.attempts[indexes].flatMap(\.readings).enumerated() {
+            if index > 0 {
+                readings.record(
+                    producersWithoutPendingMarkers: reading.producersWithoutPendingMarkers)
+            }
             for partition in partitions
-            where !sweeps.record(sweep.highWatermarks[partition], of: partition, copiedEnd: nil) {
+            where !readings.record(reading.highWatermarks[partition], of: partition, copiedEnd: nil)
+            {
                 return .invalid(partition)
             }
         }
@@ -280,28 +286,29 @@ package struct CutSelection {
         let logs = partitions.map { partition in
             let start =
                 attempt.snapshots[partition]?.position
-                ?? attempt.sweeps[0].highWatermarks[partition] ?? .zero
-            let end = sweeps.lastHighWatermark(of: partition) ?? .zero
-            let runs = (progress[partition]?.runs ?? []).filter {
+                ?? attempt.readings[0].highWatermarks[partition] ?? .zero
+            let end = readings.lastHighWatermark(of: partition) ?? .zero
+            let transactions = (progress[partition]?.transactions ?? []).filter {
                 producers.contains($0.producerID) && $0.markerOffset ?? start >= start
                     && $0.offsets.lowerBound < end
             }
-            return (partition: partition, runs: runs)
+            return (partition: partition, transactions: transactions)
         }
         let cut: ConsistentCut
-        do { cut = try sweeps.cut(through: logs) } catch {
+        do { cut = try readings.cut(through: logs) } catch {
             return .undecided(error.partition, error.producerID)
         }
         var result = completed.removeValue(forKey: indexes.lowerBound) ?? ([], [:])
-        for (index, (partition, runs)) in logs.enumerated() {
-            let included = cut.includedRuns(of: index)
+        for (index, (partition, transactions)) in logs.enumerated() {
+            let included = cut.includedTransactions(of: index)
             guard let logStart = attempt.logStarts[partition] else {
-                result.offsetRuns[partition, default: []] += included
+                result.offsetTransactions[partition, default: []] += included
                 continue
             }
             result.partitions.insert(partition)
             found.add(
-                partition, offsets: (logStart, cut.ends[index]), runs: runs, included: included)
+                partition, offsets: (logStart, cut.ends[index]), transactions: transactions,
+                included: included)
             if attempt.number == history.attempts.last?.number {
                 found.dataEnds[partition] = progress[partition]?.dataEnd
             }

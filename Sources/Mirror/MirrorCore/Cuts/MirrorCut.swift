@@ -38,14 +38,16 @@ package struct MirrorCut {
     /// Adds the failover cut of one partition.
     ///
     /// - Parameters:
-    ///   - runs: The partition's transactions that the cut either includes or excludes.
+    ///   - transactions: The partition's transactions that the cut either includes or excludes.
     ///   - included: The transactions that the cut includes.
     mutating func add(
         _ partition: TopicPartition, offsets: (logStart: Offset, end: Offset),
-        runs: [TransactionRun], included: [TransactionRun]
+        transactions: [TransactionPart], included: [TransactionPart]
     ) {
         let end = offsets.end
-        let open = runs.filter { $0.offsets.lowerBound < end && $0.markerOffset ?? end >= end }
+        let open = transactions.filter {
+            $0.offsets.lowerBound < end && $0.markerOffset ?? end >= end
+        }
         if !open.isEmpty { partitionsWithOpenTransactions.insert(partition) }
         // Keep `read_committed` consumers below the first transaction that a failover would abort. The log's own last
         // stable offset is not enough, because the log may already have that transaction's commit marker beyond the

@@ -15,7 +15,7 @@ internal import InternalRecords
 package struct SwitchProgress {
     /// The time for which the source cluster's topics must have been read-only before the mirror reads their final log
     /// end offsets. A Kafka broker reports a new config shortly before its logs apply that config.
-    private static let fenceSettlingTime = Duration.seconds(1)
+    private static let fencePropagationDelay = Duration.seconds(1)
     /// The time without a new record after which a planned failover assumes that the producers have stopped. This time
     /// applies if a source topic was not made read-only.
     private static let quietTime = Duration.seconds(5)
@@ -67,7 +67,7 @@ package struct SwitchProgress {
     /// failover. The caller must then read the source's log end offsets before it searches for the next failover cut.
     package func isQuiet(_ topics: [MirroredTopic], now: Instant) -> Bool {
         let isWritable = topics.contains(where: \.state.areProducersStopped)
-        let time = isWritable ? Self.quietTime : Self.fenceSettlingTime
+        let time = isWritable ? Self.quietTime : Self.fencePropagationDelay
         return quietSince.map { now - $0 >= time } ?? false
     }
 

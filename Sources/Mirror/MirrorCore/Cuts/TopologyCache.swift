@@ -70,7 +70,7 @@ package struct TopologyCache {
         of topology: ClusterTopology, after attempt: CutAttempt, now: Instant
     ) {
         confirmation = Confirmation(
-            topology: topology, highWatermarks: attempt.sweeps.last?.highWatermarks ?? [:],
+            topology: topology, highWatermarks: attempt.readings.last?.highWatermarks ?? [:],
             time: now, fetchedOffsets: attempt.fetchedOffsets)
         readTime = now
     }

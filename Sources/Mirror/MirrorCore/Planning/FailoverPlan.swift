@@ -28,7 +28,7 @@ package struct FailoverPlan {
     private let choice: FailoverChoice
     /// For each topic with transactions, the number of copied offsets beyond the failover cut. `period` is the time
     /// span in which these records were written, if that time span is known.
-    private var excess: [(topic: Identifier, count: Int64, period: Duration?)] = []
+    private var offsetsBeyondCut: [(topic: Identifier, count: Int64, period: Duration?)] = []
     /// For each producer, the descriptions of the logs in which the producer has records beyond the failover cut.
     private var transactionsBeyondCut: [Int64: [String]] = [:]
 
@@ -179,7 +179,7 @@ package struct FailoverPlan {
         }
         guard count > 0 else { return }
         let period = periods.contains(nil) ? nil : periods.compactMap { $0 }.max()
-        excess.append((topic.name, count, period))
+        offsetsBeyondCut.append((topic.name, count, period))
     }
 
     // MARK: Descriptions
@@ -191,7 +191,9 @@ package struct FailoverPlan {
     package var rejection: String? {
         guard choice == .automatic else { return nil }
         let cause: String
-        if excess.contains(where: { $0.period.map { $0 > Self.discardedPeriodMax } ?? true }) {
+        if offsetsBeyondCut.contains(where: {
+            $0.period.map { $0 > Self.discardedPeriodMax } ?? true
+        }) {
             cause =
                 "An exact failover would set aside more than \(Self.seconds(Self.discardedPeriodMax)) of "
                 + "copied records."
@@ -218,7 +220,7 @@ package struct FailoverPlan {
                 + "the partition's replicas."
         }
         guard choice == .keepCopied else {
-            let lines = excess.map { topic, count, period in
+            let lines = offsetsBeyondCut.map { topic, count, period in
                 "An exact failover sets aside \(count) offset(s) of topic \(topic), which were written "
                     + "within \(period.map(Self.seconds) ?? "an unknown period") after its cut."
             }

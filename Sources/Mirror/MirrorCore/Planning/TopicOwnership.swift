@@ -29,7 +29,7 @@ package enum TopicOwnership: Equatable {
     }
 
     /// The state of the topic in one of the two clusters.
-    package struct Observation {
+    package struct TopicState {
         let clusterID: String
         let topicID: UUID
         let mirrorState: MirroredTopicState?
@@ -46,7 +46,7 @@ package enum TopicOwnership: Equatable {
         }
 
         /// Returns the mirror state if this topic is or was a copy of `other`.
-        fileprivate func state(asCopyOf other: Observation) -> MirroredTopicState? {
+        fileprivate func state(asCopyOf other: TopicState) -> MirroredTopicState? {
             guard let state = mirrorState, state.isWellFormed, state.sourceTopicID == other.topicID,
                 state.sourceClusterID == other.clusterID
             else { return nil }
@@ -88,7 +88,7 @@ package enum TopicOwnership: Equatable {
         case rejectFencedSource
     }
 
-    package init(local: Observation, remote: Observation) {
+    package init(local: TopicState, remote: TopicState) {
         let (own, other) = (local.state(asCopyOf: remote), remote.state(asCopyOf: local))
         if let own, own.phase != .stopped {
             self = .mirroring(source: .remote)
@@ -104,7 +104,7 @@ package enum TopicOwnership: Equatable {
     }
 
     private init(
-        _ state: MirroredTopicState, promoted: Site, local: Observation, remote: Observation
+        _ state: MirroredTopicState, promoted: Site, local: TopicState, remote: TopicState
     ) {
         let (new, former) = promoted == .local ? (local, remote) : (remote, local)
         // Do not count the offsets that the former source has appended while it was read-only. These offsets are only

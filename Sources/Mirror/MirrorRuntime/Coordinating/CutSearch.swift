@@ -27,8 +27,8 @@ final class CutSearch {
     /// read the high watermarks again. The time is short, because the other topics get their new failover cuts only
     /// when the search ends.
     private static let waitTimeout = Duration.seconds(1)
-    /// The time for which the requests for the high watermarks overlap (see `OverlappingSweeps`), after a search could
-    /// not decide whether a failover cut must include a transaction.
+    /// The time for which the requests for the high watermarks are pipelined (see `PipelinedReadings`), after a search
+    /// could not decide whether a failover cut must include a transaction.
     private static let overlapDuration = Duration.seconds(60)
 
     private let coordinator: MirrorCoordinator
@@ -97,11 +97,11 @@ final class CutSearch {
         let partitions = copying.flatMap(\.partitionNames).filter(hasLeader)
         coordinator.logRanges.logStarts(of: partitions, in: topology) { [self] starts in
             (logStarts, sourceFailure) = (starts.values, starts.failure)
-            beginAttempt(settled: [])
+            beginAttempt(producersWithoutPendingMarkers: [])
         }
     }
 
-    private func beginAttempt(settled: Set<ProducerID>) {
+    private func beginAttempt(producersWithoutPendingMarkers: Set<ProducerID>) {
         var attempt = CutAttempt(
             time: loop.wallTime, sourcePartitions: Set(topology.partitions.keys),
             progress: collectProgress(),
@@ -112,12 +112,13 @@ final class CutSearch {
         // The first attempt of a search overlaps its requests even on a fast link, because the overlapping requests
         // also measure the round-trip time.
         let isUseful =
-            deadline == nil || coordinator.roundTrips.shortest >= OverlappingSweeps.roundTripMin
+            deadline == nil || coordinator.roundTrips.shortest >= PipelinedReadings.roundTripMin
         guard isUseful, loop.now < coordinator.overlapEndTime else {
-            return sweep(attempt, settled: settled)
+            return readHighWatermarks(
+                attempt, producersWithoutPendingMarkers: producersWithoutPendingMarkers)
         }
         let partitions = attempt.partitions.filter(hasLeader)
-        OverlappingSweepReader(of: partitions, in: topology, for: coordinator).run {
+        PipelinedHighWatermarkReader(of: partitions, in: topology, for: coordinator).run {
             [self] readings, failure in
             let roundTrip = coordinator.roundTrips.shortest
             // With a single source broker, the order of the requests needs no assumption about the network delay. That
@@ -125,35 +126,45 @@ final class CutSearch {
             attempt.assumesLinkDelay =
                 topology.brokers.count > 1
                 && readings.assumesLinkDelay(shortestRoundTrip: roundTrip)
-            for sweep in readings.orderedSweeps(shortestRoundTrip: roundTrip) {
-                attempt.receive(sweep: sweep.highWatermarks, settled: sweep.settled)
+            for reading in readings.orderedReadings(shortestRoundTrip: roundTrip) {
+                attempt.receive(
+                    highWatermarks: reading.highWatermarks,
+                    producersWithoutPendingMarkers: reading.producersWithoutPendingMarkers)
             }
             sourceFailure = sourceFailure ?? failure
             // If too few of the overlapping requests have a provable order, read the high watermarks again with
             // requests that do not overlap.
-            continueSweeps(of: attempt)
+            continueReadings(of: attempt)
         }
     }
 
-    private func sweep(_ attempt: CutAttempt, settled: Set<ProducerID>) {
+    private func readHighWatermarks(
+        _ attempt: CutAttempt, producersWithoutPendingMarkers: Set<ProducerID>
+    ) {
         coordinator.logRanges.highWatermarks(of: attempt.partitions.filter(hasLeader), in: topology)
         {
             [self] ends in
             var attempt = attempt
-            attempt.receive(sweep: ends.values, settled: settled)
+            attempt.receive(
+                highWatermarks: ends.values,
+                producersWithoutPendingMarkers: producersWithoutPendingMarkers)
             sourceFailure = sourceFailure ?? ends.failure
-            continueSweeps(of: attempt)
+            continueReadings(of: attempt)
         }
     }
 
-    private func continueSweeps(of attempt: CutAttempt) {
+    private func continueReadings(of attempt: CutAttempt) {
         let needsConfirmation = attempt.needsConfirmation(progress: collectProgress())
-        guard attempt.sweepCount < SweepHistory.sweepsPerSearch else {
+        guard attempt.readingCount < HighWatermarkReadings.readingsPerSearch else {
             return needsConfirmation ? confirm(attempt) : finish(attempt)
         }
         // ListTransactions lists all transactional IDs, and only a cut with new transactions needs that list.
-        guard needsConfirmation else { return sweep(attempt, settled: []) }
-        source.settledProducers(in: topology) { [self] in sweep(attempt, settled: $0) }
+        guard needsConfirmation else {
+            return readHighWatermarks(attempt, producersWithoutPendingMarkers: [])
+        }
+        source.producersWithoutPendingMarkers(in: topology) { [self] in
+            readHighWatermarks(attempt, producersWithoutPendingMarkers: $0)
+        }
     }
 
     /// Finishes an attempt once all brokers have confirmed that the attempt has read the high watermarks from the
@@ -171,7 +182,7 @@ final class CutSearch {
 
     private func finish(_ attempt: CutAttempt) {
         coordinator.history.append(attempt, topics: copying, progress: collectProgress())
-        reader?.forgetRuns(before: coordinator.history)
+        reader?.forgetTransactions(before: coordinator.history)
         deadline = deadline ?? loop.now + Self.waitTimeout
         queryLeaders()
     }
@@ -221,7 +232,9 @@ final class CutSearch {
         }
         if isUndecided, hasTimeLeft {
             loop.scheduleTimer(at: loop.now + Self.pause) { [self] in
-                source.settledProducers(in: topology) { [self] in beginAttempt(settled: $0) }
+                source.producersWithoutPendingMarkers(in: topology) { [self] in
+                    beginAttempt(producersWithoutPendingMarkers: $0)
+                }
             }
             return
         }

@@ -15,7 +15,7 @@ extension MirrorCoordinator {
     /// cannot report an outdated, healthy state.
     ///
     /// - Parameter own: The current report of the coordinator's shard.
-    func observe(with own: ClusterMirrorReport) -> MirrorObservation.Progress? {
+    func healthData(with own: ClusterMirrorReport) -> MirrorHealthData.Progress? {
         let (context, image) = (manager.context, manager.context.image)
         guard let mirror = image.clusterMirror(name) else { return nil }
         let planner = MirrorPlanner(
@@ -33,7 +33,7 @@ extension MirrorCoordinator {
                 [], [writableSourceWarning].compactMap { $0 }
             )
         }
-        var result = MirrorObservation.Progress(
+        var result = MirrorHealthData.Progress(
             described, sourceFailure: planner.isFinished ? nil : sourceProblem)
         result.divergedTopics = divergedTopics
         return result

@@ -37,10 +37,11 @@ final class MirrorCoordinator {
     /// The state of the periodic copying of the source cluster's topic list, configs and ACLs.
     var following = Following()
     var history = CutHistory()
-    /// The time until which the requests for the source cluster's high watermarks overlap (see `OverlappingSweeps`).
-    /// The requests overlap after sequential requests were too far apart to determine a failover cut.
+    /// The time until which the requests for the source cluster's high watermarks are pipelined (see
+    /// `PipelinedReadings`). The coordinator pipelines the requests after sequential requests were too far apart to
+    /// determine a failover cut.
     var overlapEndTime = Instant.zero
-    var roundTrips = OverlappingSweeps.RoundTrips()
+    var roundTrips = PipelinedReadings.RoundTrips()
     /// The IDs of the topics that the source cluster had before the latest search for a failover cut. A discovered
     /// topic whose ID is not in this set was created after the newest cut.
     var knownTopicIDs: Set<TopicID> = []

@@ -140,10 +140,10 @@ final class OffsetsReader {
     func problem(of partition: TopicPartition) -> String? { targets[partition]?.problem }
 
     /// Forgets the ended transactions that are not needed to compute a failover cut from the attempts in `history`.
-    func forgetRuns(before history: CutHistory) {
+    func forgetTransactions(before history: CutHistory) {
         for (partition, target) in targets {
             let offset = history.firstNeededOffset(of: partition) ?? target.copy.position
-            target.copy.forgetRuns(endingBelow: offset)
+            target.copy.forgetTransactions(endingBelow: offset)
         }
     }
 }

@@ -61,9 +61,9 @@ final class ReplicaCopy: CopyTarget {
             of: partition.log,
             at: isAligning ? min(logEnd, Offset(mirror.cut.sharedEndOffset)) : logEnd)
         if !isAligning, let producers = partition.log.producers {
-            end.openRuns = producers.open.compactMap { open in
+            end.openTransactions = producers.open.compactMap { open in
                 producers.entry(open.producerID).map {
-                    TransactionRun(
+                    TransactionPart(
                         of: $0.producerID, epoch: $0.epoch,
                         offsets: min(open.firstOffset, logEnd)..<logEnd)
                 }
@@ -205,13 +205,13 @@ final class ReplicaCopy: CopyTarget {
     // MARK: Missed tombstones
 
     /// The last stable offset of the local log, below which all transactions have ended.
-    private var decidedEnd: Offset {
+    private var localLastStableOffset: Offset {
         partition.log.lastStableOffset(highWatermark: partition.highWatermark)
     }
 
     var checkOffset: Offset? {
         guard isCheckNext, let offset = copy.check?.position else { return nil }
-        return offset < decidedEnd ? offset : nil
+        return offset < localLastStableOffset ? offset : nil
     }
 
     func check(_ response: PartitionCopy.Response) {
@@ -223,7 +223,7 @@ final class ReplicaCopy: CopyTarget {
         }
         do {
             let source = try Self.batches(in: response.records)
-            let end = min(source.last?.nextOffset ?? .zero, decidedEnd)
+            let end = min(source.last?.nextOffset ?? .zero, localLastStableOffset)
             var remainingBytes = Self.checkBytesMax
             while let position = copy.check?.position, position < end, remainingBytes > 0 {
                 let bytes = try partition.log.read(
@@ -288,14 +288,14 @@ final class ReplicaCopy: CopyTarget {
         }
         guard isCurrent else { return }
         guard !isAligning else { return completeAlignment(&report) }
-        copy.forgetRuns(endingBelow: Offset(partition.mirror?.cut.endOffset ?? 0))
+        copy.forgetTransactions(endingBelow: Offset(partition.mirror?.cut.endOffset ?? 0))
         report.sourceEndOffset = copy.sourceEnd?.rawValue ?? -1
         report.sourceStartOffset = copy.sourceStart.rawValue
         report.lagMs = max(0, (partition.context.loop.wallTime - copy.caughtUpTime).inMilliseconds)
         (report.generation, report.isLagMeasured) = (copy.generation ?? -1, copy.isLagMeasured)
         report.maxProducerID = max(report.maxProducerID, copy.maxProducerID.rawValue)
         report.dataEndOffset = copy.dataEnd.rawValue
-        if query.includesTransactions { report.runs = copy.runs.map { .init($0) } }
+        if query.includesTransactions { report.runs = copy.transactions.map { .init($0) } }
     }
 
     private func completeAlignment(_ report: inout ClusterMirrorReport.Partition) {

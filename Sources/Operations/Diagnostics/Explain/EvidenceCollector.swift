@@ -71,10 +71,10 @@ final class EvidenceCollector: Sendable {
         }
     }
 
-    /// Samples the partitions of `topics`, and optionally a group that reads them, for at most `observation`.
+    /// Samples the partitions of `topics`, and optionally a group that reads them, for at most `observationPeriod`.
     func collectEvidence(
         _ topics: [TopicDescription], group: (id: Identifier, sample: GroupSample)?,
-        for observation: Duration
+        for observationPeriod: Duration
     ) async throws(ClientError) -> ExplanationEvidence {
         let (snapshot, throttled) = try await snapshot(
             of: topics, coordinator: group?.sample.coordinator)
@@ -84,8 +84,10 @@ final class EvidenceCollector: Sendable {
             snapshot: snapshot, throttledTopics: throttled, first: first, last: first)
         evidence.logStartOffsets = await listOffsets(.earliest, Array(first.highWatermarks.keys))
         // The number of iterations is fixed, so that the loop ends even if the wall clock is set back.
-        for _ in 0..<observation.inMilliseconds / Self.samplingInterval.inMilliseconds {
-            guard !evidence.isSettled, evidence.elapsed < observation else { break }
+        for _ in 0..<observationPeriod.inMilliseconds / Self.samplingInterval.inMilliseconds {
+            guard !evidence.needsNoFurtherSamples, evidence.elapsed < observationPeriod else {
+                break
+            }
             await admin.sleep(for: Self.samplingInterval)
             guard !Task.isCancelled else { throw .cancelled }
             var next = await sampleOffsetProgress(snapshot)

@@ -10,24 +10,24 @@ internal import TextFormats
 /// the observation period ends. A healthy, idle topic or group therefore needs only one sample.
 public struct Explainer: Sendable {
     /// The default observation period. It exceeds the five seconds between a consumer's automatic commits.
-    public static let defaultObservation = Duration.seconds(7)
+    public static let defaultObservationPeriod = Duration.seconds(7)
 
     private static let groupsMax = 200
 
     private let admin: Admin
     private let client: ClientConfiguration
     private let runtime: ClientRuntime
-    private let observation: Duration
+    private let observationPeriod: Duration
 
     /// Creates an explainer. The `operationTimeout` of `admin` should be a few seconds, because requests to a cluster
     /// with failed brokers may time out. The explainer uses `client` and `runtime` to probe each broker on a separate
     /// connection, and waits up to the `operationTimeout` of `client` for a first response.
     public init(
         admin: Admin, client: ClientConfiguration, runtime: ClientRuntime,
-        observation: Duration = defaultObservation
+        observationPeriod: Duration = defaultObservationPeriod
     ) {
-        (self.admin, self.client, self.runtime, self.observation) = (
-            admin, client, runtime, observation
+        (self.admin, self.client, self.runtime, self.observationPeriod) = (
+            admin, client, runtime, observationPeriod
         )
     }
 
@@ -54,7 +54,8 @@ public struct Explainer: Sendable {
         async throws(ClientError) -> Explanation
     {
         let collector = makeCollector()
-        let evidence = try await collector.collectEvidence([topic], group: nil, for: observation)
+        let evidence = try await collector.collectEvidence(
+            [topic], group: nil, for: observationPeriod)
         let readers = await laggingGroupFindings(of: evidence, collector)
         return Explanation(
             subject, findings: ExplanationChecks.partitionFindings(evidence) + readers,
@@ -193,7 +194,7 @@ public struct Explainer: Sendable {
             topics.append(topic)
         }
         let evidence = try await collector.collectEvidence(
-            topics, group: (id, group), for: observation)
+            topics, group: (id, group), for: observationPeriod)
         if let last = evidence.last.group, last.isRebalancing, last.currentRebalance == nil {
             collector.recordMissingEvidence(
                 "The coordinator did not report the cause of the rebalance. See the coordinator's log."

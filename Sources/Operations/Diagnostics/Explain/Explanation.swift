@@ -83,7 +83,7 @@ public struct Explanation: Sendable {
     }
 
     private static func state(of finding: HealthFinding) -> State {
-        if finding.reportsMissingObservation { return .unverified }
+        if finding.reportsMissingHealthData { return .unverified }
         if finding.isOf(.stalledFollower) { return .lagging }
         guard let check = ProgressCheck(rawValue: finding.check) else {
             // An error that names no partition concerns a broker or the quorum. Such an error results in `degraded`

@@ -86,7 +86,7 @@ extension ExplanationChecks {
         let pending = group.members.compactMap { member in
             member.pendingStep.map { (member.label, $0) }
         }
-        details += pending.dropFirst().prefix(mentionsMax).map { "\($0) \($1)" }
+        details += pending.dropFirst().prefix(listedItemsMax).map { "\($0) \($1)" }
         let remedy: Remedy = group.state == "NotReady" ? .createSourceTopics : .unblockMember
         return HealthFinding(
             .warning, progress: .rebalancing,
@@ -122,7 +122,7 @@ extension ExplanationChecks {
             HealthFinding(
                 .warning, progress: .frequentRebalances,
                 "The group rebalanced \(recent.count) times in \(recentRebalances.age.rounded).",
-                evidence: (causes.prefix(mentionsMax).map { "\($0) because \($1)" } + [details])
+                evidence: (causes.prefix(listedItemsMax).map { "\($0) because \($1)" } + [details])
                     .joined(separator: "; "),
                 remedies: [.stabilizeMembers, .listRebalances(of: id)])
         ]
@@ -146,7 +146,7 @@ extension ExplanationChecks {
             HealthFinding(
                 .warning, progress: .offsetOutOfRange,
                 "Records were deleted before the group consumed them.",
-                evidence: details.prefix(mentionsMax).joined(separator: "; "),
+                evidence: details.prefix(listedItemsMax).joined(separator: "; "),
                 remedies: [.raiseRetention])
         ]
     }
@@ -170,7 +170,7 @@ extension ExplanationChecks {
             HealthFinding(
                 .warning, progress: .offsetBeyondEnd,
                 "The group has committed an offset beyond the end of the log, so it can skip records.",
-                evidence: details.prefix(mentionsMax).joined(separator: "; "),
+                evidence: details.prefix(listedItemsMax).joined(separator: "; "),
                 remedies: [.rewindGroup(id)])
         ]
     }
@@ -276,7 +276,7 @@ extension ExplanationChecks {
         let current = group.members.count - idle - slow.count
         var comparison = "members that lag: \(slow.count), that keep up: \(current)"
         if idle > 0 { comparison += ", without partitions: \(idle)" }
-        return slow.prefix(mentionsMax).map { member, progress in
+        return slow.prefix(listedItemsMax).map { member, progress in
             let remedy: Remedy =
                 if progress.consumed <= 0 {
                     .checkBlockedMember

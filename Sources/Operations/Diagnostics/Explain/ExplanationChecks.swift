@@ -6,7 +6,7 @@ internal import Model
 /// function of the collected evidence. The health model supplies all other findings.
 enum ExplanationChecks {
     /// The maximum number of members, replicas or transactions that are reported individually.
-    static let mentionsMax = 5
+    static let listedItemsMax = 5
     private static let observedPartitionsMax = 10
 
     /// Returns the findings about the examined partitions, with causes before their consequences.
@@ -21,7 +21,7 @@ enum ExplanationChecks {
     /// Returns the cluster's health findings that can affect the examined partitions, or the writes of the group
     /// coordinator to `__consumer_offsets`.
     static func clusterFindings(_ evidence: ExplanationEvidence) -> [HealthFinding] {
-        let observed = evidence.snapshot.observations
+        let observed = evidence.snapshot.healthData
         var examined = Set(evidence.partitions.map(\.id))
         let hosts = Set(evidence.partitions.flatMap(\.state.replicas))
         if let coordinator = evidence.last.group?.coordinator {
@@ -63,7 +63,7 @@ enum ExplanationChecks {
         about replicas: [PartitionReplicaID], on broker: BrokerID, isMove: Bool,
         _ evidence: ExplanationEvidence
     ) -> HealthFinding {
-        let details = replicas.prefix(mentionsMax).map { replica in
+        let details = replicas.prefix(listedItemsMax).map { replica in
             guard let now = evidence.last.followers[replica],
                 let end = evidence.last.highWatermarks[replica.partition]
             else { return "\(replica.partition) is not in the ISR" }
@@ -95,7 +95,7 @@ enum ExplanationChecks {
         let blocked = evidence.blockedPartitions
         var findings: [HealthFinding] = []
         let byProducer = Dictionary(grouping: evidence.transactions, by: \.producer.id.rawValue)
-        for (_, entries) in byProducer.sorted(by: { $0.key < $1.key }).prefix(mentionsMax) {
+        for (_, entries) in byProducer.sorted(by: { $0.key < $1.key }).prefix(listedItemsMax) {
             findings.append(openTransactionFinding(about: entries, evidence))
         }
         guard findings.isEmpty, !blocked.isEmpty else { return findings }
@@ -115,7 +115,7 @@ enum ExplanationChecks {
     )
         -> String
     {
-        let details = partitions.prefix(mentionsMax).map { partition in
+        let details = partitions.prefix(listedItemsMax).map { partition in
             let stable = evidence.last.stableOffsets[partition] ?? 0
             let hidden = max(evidence.last.highWatermarks[partition] ?? 0, stable) - stable
             return
@@ -182,7 +182,7 @@ enum ExplanationChecks {
             }.map(\.id))
         let ordered =
             all.filter { !healthy.contains($0.id) } + all.filter { healthy.contains($0.id) }
-        let observed = evidence.snapshot.observations
+        let observed = evidence.snapshot.healthData
         let statuses = observed.observedNodes.flatMap(\.tieredPartitions).filter(
             \.describesRemoteLog)
         let tiered = Dictionary(statuses.map { ($0.partition, $0) }) { $1 }

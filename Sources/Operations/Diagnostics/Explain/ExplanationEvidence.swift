@@ -159,7 +159,7 @@ struct ExplanationEvidence: Sendable {
 
     /// True if no partition is blocked by a transaction, no follower or group is lagging, and no rebalance is in
     /// progress. A longer observation would then show nothing new.
-    var isSettled: Bool {
+    var needsNoFurtherSamples: Bool {
         blockedPartitions.isEmpty && last.followers.isEmpty && last.group?.isRebalancing != true
             && laggingPartitions.isEmpty
     }

@@ -193,7 +193,7 @@ package struct ClusterInspector: Sendable {
             let resource = ConfigResource(.broker, Identifier(node: broker))
             var settings: [String: Int] = [:]
             for entry in try await admin.describeConfigs([resource]).flatMap(\.entries)
-            where BrokerObservation.replicaSettingNames.contains(entry.name) {
+            where BrokerHealthData.replicaSettingNames.contains(entry.name) {
                 settings[entry.name] = entry.value.flatMap { Int($0) }
             }
             return settings
@@ -206,7 +206,7 @@ package struct ClusterInspector: Sendable {
     /// unknown, so the broker queries every dedicated controller that it knows.
     private func observeControllers(of snapshot: ClusterSnapshot) async -> [BrokerID: NodeResponse]
     {
-        let ids = snapshot.observations.dedicatedControllers
+        let ids = snapshot.healthData.dedicatedControllers
         guard !ids.isEmpty || snapshot.isQuorumLost else { return [:] }
         func all(_ response: NodeResponse) -> [BrokerID: NodeResponse] {
             Dictionary(ids.map { ($0, response) }) { $1 }

@@ -11,7 +11,7 @@ struct ServerResponses: Sendable {
     var quorum: QuorumDescription?
 }
 
-/// The responses from the servers of a running cluster. `observations` converts the responses into the input of the
+/// The responses from the servers of a running cluster. `healthData` converts the responses into the input of the
 /// health checks.
 package struct ClusterSnapshot: Sendable {
     package struct Topic: Sendable {

@@ -14,7 +14,7 @@ package struct HealthAssessment: Sendable {
     package var isQuorumLost = false
 
     /// True if a suspected failure is based only on a timeout, so that a longer wait may still bring a response.
-    package var hasTimeouts: Bool { suspected.contains(where: \.reportsMissingObservation) }
+    package var hasTimeouts: Bool { suspected.contains(where: \.reportsMissingHealthData) }
 
     /// All health findings, with root causes before their consequences.
     package var all: [HealthFinding] { suspected + fenced + unavailable }
@@ -27,7 +27,7 @@ extension HealthAssessment {
         case .rejected: break
         case .unreachable(let failures): suspected = [failures.noResponseFinding]
         case .snapshot(let snapshot):
-            let problems = HealthReport(snapshot.observations).problems
+            let problems = HealthReport(snapshot.healthData).problems
             isQuorumLost = snapshot.isQuorumLost
             guard !isQuorumLost else {
                 // Report only the lost quorum. That finding already names the unavailable nodes, and the partition

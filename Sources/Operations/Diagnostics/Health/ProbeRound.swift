@@ -165,9 +165,9 @@ package struct ProbeRound: Sendable {
         _ node: NodeDescription, failingFor: Duration, _ snapshot: ClusterSnapshot
     ) -> Bool {
         if case .success(let quorum) = snapshot.quorum,
-            let age = quorum.observation.timeSinceFetch(ofNode: node.id)
+            let age = quorum.healthData.timeSinceFetch(ofNode: node.id)
         {
-            return age <= QuorumObservation.fetchTimeout && age + Self.livenessMargin < failingFor
+            return age <= QuorumHealthData.fetchTimeout && age + Self.livenessMargin < failingFor
         }
         // If a bootstrap server responds but no advertised address does, the advertised addresses must be wrong.
         let responding = responsive.map(\.address)

@@ -12,8 +12,8 @@ internal import Telemetry
 /// the cluster mirrors. Confined to the event loop of the `MetricsCollector`.
 final class HealthSeries {
     private enum Part: Sendable {
-        case shard(ShardObservations)
-        case controlPlane(ControlPlaneObservations?)
+        case shard(ShardHealthData)
+        case controlPlane(ControlPlaneHealthData?)
     }
 
     private let node: Node
@@ -37,7 +37,7 @@ final class HealthSeries {
         for (index, shard) in shards.enumerated() where busyShards.insert(index).inserted {
             results.expect()
             shard.post { shard in
-                let part = Part.shard(ShardObservations(of: shard))
+                let part = Part.shard(ShardHealthData(of: shard))
                 bound.post { state in
                     state.series.busyShards.remove(index)
                     state.results.add(part)
@@ -55,7 +55,7 @@ final class HealthSeries {
             }
         }
         results.whenComplete(timeout: timeout) { [self] parts in
-            let cluster = observations(from: parts)
+            let cluster = healthData(from: parts)
             done(samples(of: HealthReport(cluster)) + cluster.mirrors.flatMap(Self.samples))
         }
     }
@@ -63,24 +63,24 @@ final class HealthSeries {
     /// Reads the control plane's health data on the metadata loop, and passes the data to `done`. `done` runs on a
     /// different loop than the caller, and receives nil if the node has not created its control plane yet.
     private func observeControlPlane(
-        _ done: @escaping @Sendable (ControlPlaneObservations?) -> Void
+        _ done: @escaping @Sendable (ControlPlaneHealthData?) -> Void
     ) {
         shards[0].post { [node] shard in
             guard let controlPlane = shard.controlPlane else { return done(nil) }
-            controlPlane.post { done(ControlPlaneObservations(of: $0, node)) }
+            controlPlane.post { done(ControlPlaneHealthData(of: $0, node)) }
         }
     }
 
-    private func observations(from parts: [Part]) -> ClusterObservations {
-        var (observed, view): ([ShardObservations], ControlPlaneObservations?) = ([], nil)
+    private func healthData(from parts: [Part]) -> ClusterHealthData {
+        var (observed, view): ([ShardHealthData], ControlPlaneHealthData?) = ([], nil)
         for part in parts {
             switch part {
-            case .shard(let observations): observed.append(observations)
-            case .controlPlane(let observations): view = observations
+            case .shard(let healthData): observed.append(healthData)
+            case .controlPlane(let healthData): view = healthData
             }
         }
-        let own = NodeObservations(of: node, storage, observed, on: loop)
-        var cluster = ClusterObservations(
+        let own = NodeHealthData(of: node, storage, observed, on: loop)
+        var cluster = ClusterHealthData(
             of: node, own, view, includesMetadata: view?.hasCurrentMetadata == true, at: loop.now)
         // Do not report the unresponsive event loop while the node is stalled, because the stall is reported separately
         // and with its cause.
@@ -90,7 +90,7 @@ final class HealthSeries {
         return cluster
     }
 
-    private static func samples(of mirror: MirrorObservation) -> [MetricSample] {
+    private static func samples(of mirror: MirrorHealthData) -> [MetricSample] {
         let labels = [mirror.name.text]
         func seconds(_ metric: MetricDefinition, _ time: Duration?) -> MetricSample? {
             time.map { MetricSample(metric, labels, .real(Double($0.inMilliseconds) / 1_000)) }

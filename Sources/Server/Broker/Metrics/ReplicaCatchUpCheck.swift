@@ -37,12 +37,12 @@ final class ReplicaCatchUpCheck: Sendable {
 
     private func problem(in image: MetadataImage) -> String? {
         let id = node.configuration.nodeID
-        var cluster = ClusterObservations(clusterID: node.clusterID, now: .none)
+        var cluster = ClusterHealthData(clusterID: node.clusterID, now: .none)
         cluster.observingNode = id
         cluster.brokers = image.allBrokers.map {
-            BrokerObservation(id: $0.id, address: "", isFenced: $0.isFenced)
+            BrokerHealthData(id: $0.id, address: "", isFenced: $0.isFenced)
         }
-        cluster.topics = ClusterObservations.topics(in: image, node.configuration.settings)
+        cluster.topics = ClusterHealthData.topics(in: image, node.configuration.settings)
         let count = StopSafety(cluster).partitions(awaiting: id).count
         guard count > 0 else {
             hasPassed.store(true, ordering: .relaxed)

@@ -41,7 +41,7 @@ extension DescribeLogDirsHandler {
                 var response = DescribeLogDirsResponse()
                 response.unknownTaggedFields = [
                     RawTaggedField(
-                        tag: NodeObservations.controllersTag, data: SharedBytes(utf8: json.text()))
+                        tag: NodeHealthData.controllersTag, data: SharedBytes(utf8: json.text()))
                 ]
                 context.respond(response)
             }
@@ -88,7 +88,7 @@ extension DescribeLogDirsHandler {
             transport: node.world.transport,
             security: node.controllerSecurity.withExpectedNodeID(id))
         var request = DescribeQuorumRequest()
-        request.unknownTaggedFields = [RawTaggedField(tag: NodeObservations.tag, data: .empty)]
+        request.unknownTaggedFields = [RawTaggedField(tag: NodeHealthData.tag, data: .empty)]
         connection.send(request, versions: 0...0, timeout: controllerTimeout) { result in
             loop.atEndOfIteration { connection.close() }
             switch result {
@@ -101,11 +101,11 @@ extension DescribeLogDirsHandler {
     private static func nodeResponse(in response: DescribeQuorumResponse, of id: BrokerID)
         -> NodeResponse
     {
-        let field = response.unknownTaggedFields.first { $0.tag == NodeObservations.tag }
+        let field = response.unknownTaggedFields.first { $0.tag == NodeHealthData.tag }
         guard let field else {
             return response.errorCode == .clusterAuthorizationFailed
                 ? .failed(reason: "the controller does not authorize the broker") : .unsupported
         }
-        return NodeResponse(observations: JSONValue(bytes: field.data) ?? .null, of: id)
+        return NodeResponse(healthData: JSONValue(bytes: field.data) ?? .null, of: id)
     }
 }

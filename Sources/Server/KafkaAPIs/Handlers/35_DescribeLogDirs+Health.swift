@@ -21,7 +21,7 @@ extension DescribeLogDirsHandler {
         let (context, shard) = (scope.context, scope.shard)
         // Tools send this request only to the advertised address, so the request proves that the address is reachable.
         shard.context.node.health.recordClient(context.header.clientID)
-        let collector = ResultCollector<ShardObservations>(count: shard.peers.count) { shards in
+        let collector = ResultCollector<ShardHealthData>(count: shard.peers.count) { shards in
             shard.observeNode(with: shards) { field in
                 var response = DescribeLogDirsResponse()
                 response.unknownTaggedFields = [field]
@@ -31,8 +31,8 @@ extension DescribeLogDirsHandler {
         let bound = LoopBound(collector, on: shard.context.loop)
         for (index, peer) in shard.peers.enumerated() {
             peer.run { shard in
-                let observations = ShardObservations(of: shard)
-                bound.run { $0.record(index, observations) }
+                let healthData = ShardHealthData(of: shard)
+                bound.run { $0.record(index, healthData) }
             }
         }
     }
@@ -46,7 +46,7 @@ extension Shard {
     /// Measures the disk usage, and calls `done` on this shard's loop with the node's health data, encoded as a tagged
     /// field.
     func observeNode(
-        with shards: [ShardObservations], then done: @escaping (RawTaggedField) -> Void
+        with shards: [ShardHealthData], then done: @escaping (RawTaggedField) -> Void
     ) {
         let (node, loop, storage) = (context.node, context.loop, replicaManager.storage)
         let deadline = loop.now + Self.scanWaitMax
@@ -59,22 +59,22 @@ extension Shard {
                 loop.scheduleTimer(at: loop.now + .milliseconds(50), respondAfterScans)
                 return
             }
-            let text = NodeObservations(of: node, storage, shards, on: loop).json.text()
-            done(RawTaggedField(tag: NodeObservations.tag, data: SharedBytes(utf8: text)))
+            let text = NodeHealthData(of: node, storage, shards, on: loop).json.text()
+            done(RawTaggedField(tag: NodeHealthData.tag, data: SharedBytes(utf8: text)))
         }
         DiskSpaceMonitor.refresh(storage.directories, of: node, on: loop, then: respondAfterScans)
     }
 }
 
 /// The part of a node's health data that one shard computes from its own partitions.
-package struct ShardObservations: Sendable {
+package struct ShardHealthData: Sendable {
     let logBytes: Int64
     let logGrowth: LogGrowth
     let tieredPartitions: [TieredPartitionStatus]
-    let mirrors: [MirrorObservation]
+    let mirrors: [MirrorHealthData]
     let fencedTopics: [Identifier]
     let outdatedReplicas: [OutdatedReplica]
-    /// The current values of the configs in `BrokerObservation.replicaSettingNames`, including dynamic overrides.
+    /// The current values of the configs in `BrokerHealthData.replicaSettingNames`, including dynamic overrides.
     let replicaSettings: [String: Int]
 
     package init(of shard: Shard) {
@@ -89,7 +89,7 @@ package struct ShardObservations: Sendable {
         let statuses = mayBeTiered ? DescribeLogDirsHandler.remoteLogs(of: [], in: shard) : []
         tieredPartitions = statuses.compactMap { TieredPartitionStatus($0) }
         (mirrors, fencedTopics) = (
-            shard.mirrorManager.observations, shard.mirrorManager.fencedTopics
+            shard.mirrorManager.healthData, shard.mirrorManager.fencedTopics
         )
         outdatedReplicas = partitions.compactMap { partition in
             partition.rebuildObstacle.map {
@@ -98,17 +98,17 @@ package struct ShardObservations: Sendable {
         }
         let settings = shard.context.brokerSettings
         replicaSettings = Dictionary(
-            uniqueKeysWithValues: BrokerObservation.replicaSettingNames.map {
+            uniqueKeysWithValues: BrokerHealthData.replicaSettingNames.map {
                 ($0, settings.int($0))
             })
     }
 }
 
-extension NodeObservations {
+extension NodeHealthData {
     /// Assembles the health data of a running node from its storage and its shards. Call this initializer on `loop`,
     /// which may be any event loop.
     package init(
-        of node: Node, _ storage: BrokerStorage, _ shards: [ShardObservations],
+        of node: Node, _ storage: BrokerStorage, _ shards: [ShardHealthData],
         on loop: any EventLoop
     ) {
         self.init(id: node.configuration.nodeID, now: loop.wallTime)
@@ -151,7 +151,7 @@ extension NodeObservations {
         }
         slowReplicas = node.slowReplicas.current.map { slow in
             let path: String? = if case .disk(let path) = slow.cause { path } else { nil }
-            return NodeObservations.SlowReplica(
+            return NodeHealthData.SlowReplica(
                 broker: slow.location.broker, path: path, latency: slow.latency,
                 reference: slow.reference)
         }

@@ -28,10 +28,10 @@ enum DescribeLogDirsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeLogDirsRequest = try scope.request()
         let (context, shard) = (scope.context, scope.shard)
-        if request.unknownTaggedFields.contains(where: { $0.tag == NodeObservations.tag }) {
+        if request.unknownTaggedFields.contains(where: { $0.tag == NodeHealthData.tag }) {
             return describeHealth(scope)
         }
-        let controllersTag = NodeObservations.controllersTag
+        let controllersTag = NodeHealthData.controllersTag
         if let field = request.unknownTaggedFields.first(where: { $0.tag == controllersTag }) {
             return describeControllers(field.data, scope)
         }

@@ -26,7 +26,7 @@ enum DescribeQuorumHandler {
             scope.forward()
             return
         }
-        if request.unknownTaggedFields.contains(where: { $0.tag == NodeObservations.tag }) {
+        if request.unknownTaggedFields.contains(where: { $0.tag == NodeHealthData.tag }) {
             return scope.shard.observeNode(with: []) { field in
                 var response = DescribeQuorumResponse(errorMessage: nil, topics: [])
                 response.unknownTaggedFields = [field]

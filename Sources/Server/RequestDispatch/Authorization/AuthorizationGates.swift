@@ -65,7 +65,7 @@ extension AuthorizationGate {
             ListPartitionReassignmentsRequest.self, .describe, \.errorCode, \.errorMessage),
         // A broker that requests a controller's health data needs only ClusterAction, as for its other requests.
         .describeQuorum: .checking(DescribeQuorumRequest.self) { request, _, access in
-            let isRelayed = request.unknownTaggedFields.contains { $0.tag == NodeObservations.tag }
+            let isRelayed = request.unknownTaggedFields.contains { $0.tag == NodeHealthData.tag }
             guard !access.authorize(isRelayed ? .clusterAction : .describe) else { return .allowed }
             var response = DescribeQuorumResponse()
             response.errorCode = .clusterAuthorizationFailed

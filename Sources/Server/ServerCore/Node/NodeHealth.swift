@@ -177,7 +177,7 @@ public final class NodeHealth: Sendable {
     }
 }
 
-// MARK: - Observations for the health model
+// MARK: - Health data
 
 extension NodeHealth {
     /// Returns the time since the node has started its metadata loop.
@@ -215,7 +215,7 @@ extension NodeHealth {
     /// Records that a client has reached this broker's advertised address. Call this method for requests that clients
     /// send only to such an address, such as Produce or Fetch.
     package func recordClient(_ clientID: Identifier?) {
-        guard clientID != NodeObservations.localConsoleClientID else { return }
+        guard clientID != NodeHealthData.localConsoleClientID else { return }
         state.withLock { $0.hasServedClient = true }
     }
 
@@ -297,9 +297,9 @@ extension NodeHealth {
 
     /// Returns the latest measured disk usage of a directory. The result always has the state `online`, which the
     /// caller must correct if necessary.
-    package func directory(at path: String, now: Instant) -> DirectoryObservation {
+    package func directory(at path: String, now: Instant) -> DirectoryHealthData {
         let usage = disks.withLock { $0[path] }
-        return DirectoryObservation(
+        return DirectoryHealthData(
             path: path, state: .online, bytes: usage?.bytes.capacity(at: now),
             inodes: usage?.inodes.capacity(at: now))
     }

@@ -250,7 +250,7 @@ public final class SimulatedNode: @unchecked Sendable {
     }
 
     /// Returns the cluster state from which this node computes its health metrics, or nil if the node is not running.
-    func observeHealth() -> ClusterObservations? {
+    func observeHealth() -> ClusterHealthData? {
         guard isRunning else { return nil }
         return servers.last?.server.observeHealth { loop, work in _ = time.run(as: loop, work) }
     }

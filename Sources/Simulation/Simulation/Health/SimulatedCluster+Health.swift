@@ -7,8 +7,8 @@ extension SimulatedCluster {
     ///
     /// Each node supplies the view that its metrics use. The nodes are read directly instead of through the network, so
     /// observing a cluster does not change the simulation's trace.
-    func observeHealth() -> ClusterObservations? {
-        var views: [BrokerID: ClusterObservations] = [:]
+    func observeHealth() -> ClusterHealthData? {
+        var views: [BrokerID: ClusterHealthData] = [:]
         for node in nodes where !node.isPaused {
             views[node.id] = node.observeHealth()
         }

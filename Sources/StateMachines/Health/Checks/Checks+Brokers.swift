@@ -2,7 +2,7 @@ package import Model
 internal import TextFormats
 
 /// The checks of the brokers' processes, connections and certificates.
-extension ClusterObservations {
+extension ClusterHealthData {
     /// Reports expired, expiring and not yet valid certificates. The findings cover the certificates that the nodes
     /// report about themselves, and the invalid controller certificates that prevent a broker from querying a
     /// controller.
@@ -41,7 +41,7 @@ extension ClusterObservations {
             // A broker that accepts no connections but has recently fetched metadata may still be starting, because a
             // node fetches the metadata before it accepts connections.
             let age = quorum.described?.timeSinceFetch(ofNode: id)
-            return age.map { $0 <= QuorumObservation.fetchTimeout } == true ? .unknown : .stopped
+            return age.map { $0 <= QuorumHealthData.fetchTimeout } == true ? .unknown : .stopped
         }
     }
 
@@ -95,7 +95,7 @@ extension ClusterObservations {
         }
     }
 
-    private func fencedFinding(_ broker: BrokerObservation) -> HealthFinding {
+    private func fencedFinding(_ broker: BrokerHealthData) -> HealthFinding {
         let isRunning = broker.reachability == .reachable
         let cause =
             if isRunning {
@@ -114,7 +114,7 @@ extension ClusterObservations {
             remedies: remedies(toRestore: [broker.id]) + remedies(toReplace: broker.id))
     }
 
-    private func reachabilityFinding(_ broker: BrokerObservation) -> HealthFinding? {
+    private func reachabilityFinding(_ broker: BrokerHealthData) -> HealthFinding? {
         let (id, address) = (broker.id.rawValue, broker.address)
         var addressSeverity: HealthFinding.Severity {
             hasFailedOver(from: broker.id) ? .warning : .error
@@ -157,7 +157,7 @@ extension ClusterObservations {
         }
     }
 
-    private func timeoutFinding(_ broker: BrokerObservation, _ reason: String) -> HealthFinding {
+    private func timeoutFinding(_ broker: BrokerHealthData, _ reason: String) -> HealthFinding {
         let id = broker.id
         guard unresponsiveBrokers.contains(id) else {
             return HealthFinding(
@@ -274,7 +274,7 @@ extension ClusterObservations {
     }
 }
 
-extension NodeObservations {
+extension NodeHealthData {
     /// Reports the certificates that are not valid yet, that have expired or that expire soon.
     package var certificateFindings: [HealthFinding] {
         prematureCertificateFindings + expiryFindings
@@ -315,14 +315,15 @@ extension NodeObservations {
     }
 }
 
-extension NodeObservations.Certificate {
-    private static let noticeMax = Duration.hours(24 * 14)
+extension NodeHealthData.Certificate {
+    private static let warningPeriodMax = Duration.hours(24 * 14)
     /// The divisor that limits the expiry warning of a short-lived certificate to the last eighth of its validity
     /// period. The tools that issue such certificates normally renew them before that time.
-    private static let noticeDivisor = 8
+    private static let warningPeriodDivisor = 8
 
     /// How long before its expiry a health check starts to warn about this certificate.
     fileprivate var notice: Duration {
-        lifetime.map { min(Self.noticeMax, $0 / Self.noticeDivisor) } ?? Self.noticeMax
+        lifetime.map { min(Self.warningPeriodMax, $0 / Self.warningPeriodDivisor) }
+            ?? Self.warningPeriodMax
     }
 }

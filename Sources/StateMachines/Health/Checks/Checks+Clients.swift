@@ -2,7 +2,7 @@ internal import Model
 
 /// The health checks for the failures that clients experience. These checks do not depend on the cause of a failure, so
 /// they also detect the faults that no other check covers.
-extension ClusterObservations {
+extension ClusterHealthData {
     var clientFindings: [HealthFinding] {
         observedNodes.flatMap {
             $0.failingRequestFindings + $0.failingServiceFindings + $0.hangingTransactionFindings
@@ -11,7 +11,7 @@ extension ClusterObservations {
     }
 }
 
-extension NodeObservations {
+extension NodeHealthData {
     /// How long requests must keep failing before a health check reports them. A normal failover or repair takes less
     /// time.
     private static let failureNotice = Duration.seconds(10)

@@ -1,7 +1,7 @@
 package import Model
 internal import TextFormats
 
-extension ClusterObservations {
+extension ClusterHealthData {
     var diskFindings: [HealthFinding] {
         observedNodes.flatMap { node in
             guard node.directories.contains(where: { $0.needsAttention(logBytes: node.logBytes) })
@@ -55,7 +55,7 @@ extension ClusterObservations {
     }
 }
 
-extension NodeObservations {
+extension NodeHealthData {
     /// Reports the log directories that have failed, or that have run out or will run out of bytes or inodes.
     ///
     /// - Parameter leading: The partitions that the node leads.
@@ -104,8 +104,8 @@ extension NodeObservations {
     }
 
     private func finding(
-        _ check: HealthCheck, _ level: DirectoryObservation.Level,
-        _ directory: DirectoryObservation,
+        _ check: HealthCheck, _ level: DirectoryHealthData.Level,
+        _ directory: DirectoryHealthData,
         _ remedies: [Remedy]
     ) -> HealthFinding? {
         let isInodes = check == .diskInodes
@@ -134,7 +134,7 @@ extension NodeObservations {
     }
 }
 
-extension DirectoryObservation {
+extension DirectoryHealthData {
     fileprivate enum Level {
         case ample, runningOut, low, exhausted
     }

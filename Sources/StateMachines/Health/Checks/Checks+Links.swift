@@ -11,7 +11,7 @@ struct BrokenLink {
 }
 
 /// The checks of the connections between the nodes (docs/design/health.md).
-extension ClusterObservations {
+extension ClusterHealthData {
     /// How long a node must have been running before failed connection probes to that node are reported. Earlier probes
     /// may have failed before the node started.
     private static let probedUptimeMin = Duration.seconds(10)

@@ -3,7 +3,7 @@ internal import Model
 
 /// The checks of a cluster mirror. The mirror's coordinator decides which conditions are problems, so these checks
 /// always agree with `martlet cluster-mirrors --describe`.
-extension MirrorObservation {
+extension MirrorHealthData {
     /// The maximum number of the mirror coordinator's messages that one finding quotes.
     private static let messagesMax = 3
 
@@ -146,7 +146,7 @@ extension MirrorObservation {
     }
 }
 
-extension ClusterObservations {
+extension ClusterHealthData {
     /// Reports the topics that are read-only because this cluster is the source of a mirror that is being switched over
     /// (`martlet cluster-mirrors --switch`). The finding lasts until the destination cluster confirms that the switch
     /// has completed.

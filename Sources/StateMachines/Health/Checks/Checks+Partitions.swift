@@ -1,7 +1,7 @@
 internal import Model
 
 /// The checks of the partitions. Findings are grouped by their cause rather than reported for each partition.
-extension ClusterObservations {
+extension ClusterHealthData {
     // MARK: Leaders
 
     /// The reason why a partition has no leader, which determines the remedies.
@@ -22,7 +22,7 @@ extension ClusterObservations {
 
         var sortKey: [Int32] { [Int32(kind.rawValue)] + awaited.map(\.rawValue) }
 
-        init(of partition: PartitionObservation, serving: Set<BrokerID>) {
+        init(of partition: PartitionHealthData, serving: Set<BrokerID>) {
             let able = Set(partition.inSyncReplicas).union(partition.eligibleLeaders)
             let candidates = able.isEmpty ? Set(partition.lastKnownEligibleLeaders) : able
             let absent = partition.replicas.filter { !serving.contains($0) }.sorted()
@@ -132,7 +132,7 @@ extension ClusterObservations {
     /// are in sync.
     var underReplicationFindings: [HealthFinding] {
         let serving = Set(brokers.filter { !$0.isFenced }.map(\.id))
-        var outOfSync: [BrokerID: [PartitionObservation]] = [:]
+        var outOfSync: [BrokerID: [PartitionHealthData]] = [:]
         var (belowMinimum, awaitingCopy): ([TopicPartition], [TopicPartition]) = ([], [])
         var missing: Set<BrokerID> = []
         for partition in partitions
@@ -179,7 +179,7 @@ extension ClusterObservations {
         ]
     }
 
-    private func underReplicationFinding(_ affected: [PartitionObservation], on id: BrokerID)
+    private func underReplicationFinding(_ affected: [PartitionHealthData], on id: BrokerID)
         -> HealthFinding
     {
         let directories = observedNodes.first { $0.id == id }?.directories ?? []

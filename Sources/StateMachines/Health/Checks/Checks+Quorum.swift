@@ -1,9 +1,9 @@
 package import Model
 
 /// The checks of the metadata quorum.
-extension ClusterObservations {
+extension ClusterHealthData {
     /// The quorum, or nil if it has no working leader or could not be described.
-    package var activeQuorum: QuorumObservation? { quorum.isLost ? nil : quorum.described }
+    package var activeQuorum: QuorumHealthData? { quorum.isLost ? nil : quorum.described }
 
     /// The voters that have not fetched recently, or whose broker accepts no connections. The second condition detects
     /// a node that was just killed, whose last fetch is still recent.
@@ -172,7 +172,7 @@ extension ClusterObservations {
     }
 
     /// Reports a quorum of one voter or of an even number of voters.
-    private func sizeFindings(of quorum: QuorumObservation, tally: String) -> [HealthFinding] {
+    private func sizeFindings(of quorum: QuorumHealthData, tally: String) -> [HealthFinding] {
         let count = quorum.voters.count
         let observers = quorum.fetchingObservers
         // Two voters plus observers usually mean that an operator has removed a voter and has not added it again.
@@ -224,7 +224,7 @@ extension ClusterObservations {
                 .joined(separator: "; "), remedies: [.correctBootstrapServers])
     }
 
-    private static func quorumDisagreement(among servers: [ServerObservation]) -> HealthFinding? {
+    private static func quorumDisagreement(among servers: [ServerHealthData]) -> HealthFinding? {
         let quorums = servers.compactMap { server -> (address: String, summary: String)? in
             guard let quorum = server.quorum, quorum.leader != .none else { return nil }
             let summary =
@@ -242,7 +242,7 @@ extension ClusterObservations {
     }
 
     /// Reports two servers whose metadata differs at the same offset.
-    package static func metadataDivergence(among servers: [ServerObservation]) -> HealthFinding? {
+    package static func metadataDivergence(among servers: [ServerHealthData]) -> HealthFinding? {
         let reports = servers.compactMap(\.metadata)
         for first in reports where first.offset >= .zero {
             let other = reports.first { $0.offset == first.offset && $0.digest != first.digest }
@@ -259,7 +259,7 @@ extension ClusterObservations {
     }
 }
 
-extension BrokerObservation {
+extension BrokerHealthData {
     fileprivate var unavailableReason: String? {
         if isFenced { return "is fenced" }
         switch reachability {

@@ -1,7 +1,7 @@
 internal import Model
 
 /// The checks for records that are lost, missing or corrupt, or that a node has set aside.
-extension ClusterObservations {
+extension ClusterHealthData {
     var recordFindings: [HealthFinding] {
         let nodes = observedNodes
         let findings = nodes.flatMap { node in
@@ -11,7 +11,7 @@ extension ClusterObservations {
             + nodes.compactMap(Self.outdatedReplicaFinding)
     }
 
-    private static func outdatedReplicaFinding(of node: NodeObservations) -> HealthFinding? {
+    private static func outdatedReplicaFinding(of node: NodeHealthData) -> HealthFinding? {
         let replicas = node.outdatedReplicas
         guard !replicas.isEmpty else { return nil }
         return HealthFinding(

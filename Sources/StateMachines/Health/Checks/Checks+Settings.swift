@@ -2,7 +2,7 @@ internal import Model
 
 /// The health checks for the settings that determine the number of replicas. A risk that the operator has accepted
 /// through these settings has only the severity `note`.
-extension ClusterObservations {
+extension ClusterHealthData {
     var settingFindings: [HealthFinding] {
         excessiveSettingFindings + topicSettingFindings + rackFindings
     }
@@ -36,7 +36,7 @@ extension ClusterObservations {
     private var excessiveSettingFindings: [HealthFinding] {
         let count = brokers.count
         let hasOffsetsTopic = topics.contains { $0.name == "__consumer_offsets" }
-        return BrokerObservation.replicaSettingNames.sorted().compactMap { name in
+        return BrokerHealthData.replicaSettingNames.sorted().compactMap { name in
             let excessive = brokers.filter { $0.replicaSettings[name] ?? 0 > count }
             guard let value = excessive.compactMap({ $0.replicaSettings[name] }).max() else {
                 return nil
@@ -57,7 +57,7 @@ extension ClusterObservations {
     private var topicSettingFindings: [HealthFinding] {
         func note(
             _ check: HealthCheck, _ verb: (String, String), _ problem: String,
-            where isAffected: (TopicObservation) -> Bool, remedy: (TopicObservation) -> Remedy
+            where isAffected: (TopicHealthData) -> Bool, remedy: (TopicHealthData) -> Remedy
         ) -> HealthFinding? {
             let affected = topics.filter { !$0.partitions.isEmpty && isAffected($0) }
             guard let first = affected.first else { return nil }
@@ -66,7 +66,7 @@ extension ClusterObservations {
                 evidence: abbreviatedList(affected.map(\.name)), remedies: [remedy(first)]
             ).about(partitions: affected.flatMap(\.partitions).map(\.name))
         }
-        let lowerMinimum = { (topic: TopicObservation) in
+        let lowerMinimum = { (topic: TopicHealthData) in
             Remedy.setMinInSync(of: topic.name, to: max(1, topic.replicationFactor - 1))
         }
         return [
@@ -92,7 +92,7 @@ extension ClusterObservations {
     }
 }
 
-extension TopicObservation {
+extension TopicHealthData {
     fileprivate var replicationFactor: Int { partitions.map(\.replicas.count).min() ?? 0 }
     fileprivate var minInSync: Int { partitions.first?.minInSync ?? 1 }
 }

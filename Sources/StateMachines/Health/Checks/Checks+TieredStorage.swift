@@ -1,13 +1,13 @@
 internal import Model
 
-extension ClusterObservations {
+extension ClusterHealthData {
     var tieredStorageFindings: [HealthFinding] {
         observedNodes.flatMap { $0.loadingFindings + $0.hungUploadFindings + $0.failureFindings }
     }
 }
 
 /// The checks of a broker's tiered partitions.
-extension NodeObservations {
+extension NodeHealthData {
     /// The age at which a failed read from remote storage is downgraded from the severity `error` to `note`. The
     /// downgrade is needed because only a successful read of the same partition clears the failure, and such a read may
     /// never happen.

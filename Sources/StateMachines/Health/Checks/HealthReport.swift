@@ -12,7 +12,7 @@ package struct HealthReport: Sendable {
     package let partitionTolerance: FailureTolerance?
 
     /// Runs all health checks on the observed state of a cluster.
-    package init(_ cluster: ClusterObservations) {
+    package init(_ cluster: ClusterHealthData) {
         // Causes precede their consequences in this list. Findings of equal severity keep this order.
         let checks: [[HealthFinding]] = [
             cluster.certificateFindings, cluster.quorumLossFindings, cluster.listenerFindings,
@@ -23,7 +23,7 @@ package struct HealthReport: Sendable {
             cluster.underReplicationFindings, cluster.recordFindings, cluster.tieredStorageFindings,
             cluster.clientFindings, cluster.settingFindings, cluster.clockFindings,
             cluster.mirrors.flatMap(\.findings), cluster.fenceFindings,
-            cluster.missingObservationFindings,
+            cluster.missingHealthDataFindings,
         ]
         findings = checks.flatMap { $0 }.mostSevereFirst
         verdict = HealthVerdict(findings)
@@ -73,7 +73,7 @@ extension FailureTolerance {
     /// Computes how many further replica failures a partition survives.
     ///
     /// - Parameter unresponsive: The brokers that do not count as in sync, although the ISR may still list them.
-    package init(of partition: PartitionObservation, without unresponsive: Set<BrokerID>) {
+    package init(of partition: PartitionHealthData, without unresponsive: Set<BrokerID>) {
         let isLed = partition.leader != .none
         let copies = isLed ? partition.inSyncReplicas.count { !unresponsive.contains($0) } : 0
         // If `min.insync.replicas` is unknown, assume that no failure is tolerated instead of assuming the value 1.
@@ -82,10 +82,10 @@ extension FailureTolerance {
     }
 }
 
-extension ClusterObservations {
+extension ClusterHealthData {
     /// Reports the parts of the cluster whose state could not be read, so that missing data cannot result in the
     /// verdict `healthy`.
-    fileprivate var missingObservationFindings: [HealthFinding] {
+    fileprivate var missingHealthDataFindings: [HealthFinding] {
         var findings: [HealthFinding] = []
         if let topicsFailure {
             findings.append(
@@ -113,7 +113,7 @@ extension ClusterObservations {
             !$0.isFenced && [.reachable, .notProbed].contains($0.reachability)
         }
         for id in observingNode.map({ [$0] }) ?? expected.map(\.id) {
-            guard let gap = missingObservation(of: id) else { continue }
+            guard let gap = missingHealthData(of: id) else { continue }
             findings.append(
                 HealthFinding(
                     unverified: .brokerUnknown,
@@ -123,7 +123,7 @@ extension ClusterObservations {
         }
         let absent = absentVoters
         for id in observingNode == nil ? dedicatedControllers : [] where !absent.contains(id) {
-            guard let gap = missingObservation(of: id), !Self.reportsInvalidCertificate(gap) else {
+            guard let gap = missingHealthData(of: id), !Self.reportsInvalidCertificate(gap) else {
                 continue
             }
             findings.append(
@@ -181,7 +181,7 @@ extension ClusterObservations {
         ]
     }
 
-    private func missingObservation(of id: BrokerID) -> String? {
+    private func missingHealthData(of id: BrokerID) -> String? {
         switch nodes[id] {
         case nil: "the node was not queried"
         case .failed(let reason): reason

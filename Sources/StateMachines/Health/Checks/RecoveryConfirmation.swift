@@ -9,7 +9,7 @@ package struct RecoveryConfirmation: Sendable {
     /// serve. The list also has an entry for each broker that has not finished listing such records.
     package private(set) var unservedRecords: [String] = []
 
-    package init(_ nodes: [NodeObservations]) {
+    package init(_ nodes: [NodeHealthData]) {
         for node in nodes {
             guard let hold = node.setAside.first(where: \.reportsDeletionHold) else { continue }
             examined.insert(node.id)

@@ -15,7 +15,7 @@ package struct StopObstacle: Hashable, Sendable {
 /// The rules count only nodes that are known to be running. The ISR and the quorum still list a node for some seconds
 /// after it was killed, so membership alone is not enough.
 package struct StopSafety: Sendable {
-    private let cluster: ClusterObservations
+    private let cluster: ClusterHealthData
     private let caughtUpVoters: Set<BrokerID>
     private let lostNodes: Set<BrokerID>
     /// The nodes that the operator has declared lost and that show no sign of running. Only these nodes are exempt from
@@ -29,7 +29,7 @@ package struct StopSafety: Sendable {
     /// - Parameter lostNodes: The nodes that will not return, according to the operator. The rules do not wait for
     ///   these nodes.
     package init(
-        _ cluster: ClusterObservations, caughtUpVoters: Set<BrokerID> = [],
+        _ cluster: ClusterHealthData, caughtUpVoters: Set<BrokerID> = [],
         lostNodes: Set<BrokerID> = []
     ) {
         (self.cluster, self.lostNodes) = (cluster, lostNodes)
@@ -92,18 +92,17 @@ package struct StopSafety: Sendable {
     }
 
     /// Returns the replicas that can serve the partition while `node` is stopped, whether or not they are in sync.
-    private func replicas(of partition: PartitionObservation, without node: BrokerID) -> [BrokerID]
-    {
+    private func replicas(of partition: PartitionHealthData, without node: BrokerID) -> [BrokerID] {
         partition.replicas.filter { $0 != node && !lostNodes.contains($0) }
     }
 
-    private func isInSync(_ replica: BrokerID, in partition: PartitionObservation) -> Bool {
+    private func isInSync(_ replica: BrokerID, in partition: PartitionHealthData) -> Bool {
         runningBrokers.contains(replica) && partition.inSyncReplicas.contains(replica)
     }
 
     /// Returns true if stopping `node` would leave too few running in-sync replicas of a partition. At least two
     /// in-sync replicas must remain if the replication factor allows that, even if `min.insync.replicas` is 1.
-    private func lacksInSyncReplicas(_ partition: PartitionObservation, without node: BrokerID)
+    private func lacksInSyncReplicas(_ partition: PartitionHealthData, without node: BrokerID)
         -> Bool
     {
         let others = replicas(of: partition, without: node)
@@ -154,7 +153,7 @@ package struct StopSafety: Sendable {
     }
 
     private static func obstacle(
-        _ check: String, _ predicate: String, _ partitions: [PartitionObservation],
+        _ check: String, _ predicate: String, _ partitions: [PartitionHealthData],
         isPermanent: Bool = false
     ) -> StopObstacle? {
         guard !partitions.isEmpty else { return nil }

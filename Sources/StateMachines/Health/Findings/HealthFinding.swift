@@ -32,7 +32,7 @@ public struct HealthFinding: Hashable, Sendable {
     /// The time at which the reported risk is expected to become a failure, such as the expiry of a certificate.
     public private(set) var deadline: Timestamp?
     /// True if the finding reports that the state of a part of the cluster is unknown.
-    package private(set) var reportsMissingObservation = false
+    package private(set) var reportsMissingHealthData = false
 
     private init(
         _ severity: Severity, id: String, _ problem: String, evidence: String, remedies: [Remedy]
@@ -81,7 +81,7 @@ public struct HealthFinding: Hashable, Sendable {
     private init(unverifiedID id: String, _ problem: String, reason: String, remedies: [Remedy]) {
         let harmless = remedies.filter { !$0.discardsData }
         self.init(.warning, id: id, problem, evidence: reason, remedies: harmless)
-        reportsMissingObservation = true
+        reportsMissingHealthData = true
     }
 
     /// Creates a finding about a planned migration from Apache Kafka or Kafka Connect.
@@ -206,7 +206,7 @@ package enum HealthVerdict: String, Sendable {
             } else if problems.isEmpty {
                 .healthy
             } else {
-                problems.allSatisfy(\.reportsMissingObservation) ? .unverified : .degraded
+                problems.allSatisfy(\.reportsMissingHealthData) ? .unverified : .degraded
             }
     }
 

@@ -27,10 +27,10 @@ package struct ProductionChecklist {
         var unknowns: [String] = []
     }
 
-    private let cluster: ClusterObservations
-    private let observed: ProductionObservations
+    private let cluster: ClusterHealthData
+    private let observed: ProductionChecklistData
 
-    package init(_ cluster: ClusterObservations, _ observed: ProductionObservations) {
+    package init(_ cluster: ClusterHealthData, _ observed: ProductionChecklistData) {
         (self.cluster, self.observed) = (cluster, observed)
     }
 
@@ -78,7 +78,7 @@ package struct ProductionChecklist {
     private func examineConfigs(
         appliesToControllers: Bool = false, _ examine: ([String: String]) -> [String]
     ) -> Evidence {
-        var (shortcomings, unknowns) = (NodeStatements(), NodeStatements())
+        var (shortcomings, unknowns) = (MessagesByNode(), MessagesByNode())
         for broker in cluster.brokers {
             switch observed.configs[broker.id] {
             case .described(let configs)?:
@@ -106,7 +106,7 @@ package struct ProductionChecklist {
     }
 
     private var racks: Evidence {
-        var unassigned = NodeStatements()
+        var unassigned = MessagesByNode()
         for broker in cluster.brokers where broker.rack == nil {
             unassigned.add("broker.rack is not set", broker.id)
         }
@@ -154,7 +154,7 @@ package struct ProductionChecklist {
     }
 
     private var monitoring: Evidence {
-        var (shortcomings, unknowns) = (NodeStatements(), NodeStatements())
+        var (shortcomings, unknowns) = (MessagesByNode(), MessagesByNode())
         for id in Set(cluster.brokers.map(\.id) + cluster.dedicatedControllers).sorted() {
             guard case .observed(let node)? = cluster.nodes[id], !node.isKafka else {
                 unknowns.add("the node has not reported its scrapes", id)
@@ -172,7 +172,7 @@ package struct ProductionChecklist {
 }
 
 /// A collection of messages about nodes. A message that applies to several nodes is listed once, with all their IDs.
-private struct NodeStatements {
+private struct MessagesByNode {
     private var nodes: [String: [BrokerID]] = [:]
 
     mutating func add(_ statement: String, _ node: BrokerID) {

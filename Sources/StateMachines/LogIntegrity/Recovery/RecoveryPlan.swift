@@ -4,7 +4,7 @@ public import Model
 public struct RecoveryPlan: Hashable, Sendable {
     /// The point at which recovery truncates the log, or nil if no truncation is needed. Recovery moves the later bytes
     /// and segments to the set-aside store instead of deleting them.
-    public var cut: LogPoint?
+    public var truncationPoint: LogPoint?
     /// The points at which segments before the active segment have trailing invalid bytes. Recovery removes these
     /// bytes, but keeps the later segments.
     public var trims: [LogPoint] = []

@@ -129,10 +129,10 @@ public struct RecoveryPlanner: Sendable {
         plan.branches = branchesOfEvidence
         var isCorrupt = false
         if let first = examinations.first { planStart(before: first, &plan) }
-        for index in scans.indices where plan.cut == nil {
+        for index in scans.indices where plan.truncationPoint == nil {
             isCorrupt = planSegment(at: index, scans[index], &plan)
         }
-        let end = plan.cut ?? scans.last?.end ?? LogPoint(startOf: .zero)
+        let end = plan.truncationPoint ?? scans.last?.end ?? LogPoint(startOf: .zero)
         if head?.syncedPoint.precedes(end) == true { plan.branches.insert(.unclaimedBatchesKept) }
         if end.offset < evidence.startOffset { plan.branches.insert(.endsBelowStart) }
         let isShort = max(end.offset, evidence.startOffset) < provenEnd
@@ -158,7 +158,7 @@ public struct RecoveryPlanner: Sendable {
         hasValidBatch: (LogPoint) throws(Failure) -> Bool
     ) throws(Failure) -> RecoveryRejection? {
         guard let loss = plan.loss else { return nil }
-        let end = plan.cut ?? scans.last?.end ?? LogPoint(startOf: .zero)
+        let end = plan.truncationPoint ?? scans.last?.end ?? LogPoint(startOf: .zero)
         let later = examinations.count { $0.baseOffset > end.segment && $0.fileSize ?? 0 > 0 }
         let last = examinations.last { $0.baseOffset == end.segment }
         // A corrupt last batch is removed like a torn write, unless there is evidence that the batch was synced.
@@ -212,7 +212,9 @@ public struct RecoveryPlanner: Sendable {
         if first.fileSize == nil || evidence.policy == .endAtAnyDamage {
             // If no segment file remains, the log ends at the first lost offset. A metadata log needs no action here,
             // because Raft itself detects a log that starts after its snapshot.
-            if first.fileSize == nil { cut(at: LogPoint(startOf: lost), .missingRangeCut, &plan) }
+            if first.fileSize == nil {
+                truncate(at: LogPoint(startOf: lost), .missingRangeCut, &plan)
+            }
             return
         }
         plan.missing.append(lost..<first.baseOffset)
@@ -226,7 +228,7 @@ public struct RecoveryPlanner: Sendable {
         let hasLaterBatches = examinations[(index + 1)...].contains { $0.fileSize ?? 0 > 0 }
         for damage in scan.damage where damage.end.offset > evidence.startOffset {
             guard keeps(damage, isAtEnd: damage.end == scan.end && !hasLaterBatches) else {
-                cut(at: damage.start, .corruptionCut, &plan)
+                truncate(at: damage.start, .corruptionCut, &plan)
                 return true
             }
             plan.damage.append(damage)
@@ -235,7 +237,7 @@ public struct RecoveryPlanner: Sendable {
         let isCorrupt = scan.remainder == .corrupt
         guard let next = examinations[index].nextSegment else {
             if scan.remainder != nil {
-                cut(at: scan.end, isCorrupt ? .corruptionCut : .tornWriteCut, &plan)
+                truncate(at: scan.end, isCorrupt ? .corruptionCut : .tornWriteCut, &plan)
             }
             return isCorrupt
         }
@@ -244,11 +246,11 @@ public struct RecoveryPlanner: Sendable {
             // If the next segment starts above every offset that is known to have been durable, a power failure can
             // explain the gap. The log then ends before the gap.
             guard next <= provenEnd else {
-                cut(at: scan.end, isCorrupt ? .corruptionCut : .holeCut, &plan)
+                truncate(at: scan.end, isCorrupt ? .corruptionCut : .holeCut, &plan)
                 return isCorrupt || distrustsHoles
             }
             guard evidence.policy != .endAtAnyDamage, examinations[index + 1].fileSize != nil else {
-                cut(at: scan.end, .missingRangeCut, &plan)
+                truncate(at: scan.end, .missingRangeCut, &plan)
                 return true
             }
             plan.missing.append(lost..<next)
@@ -276,8 +278,9 @@ public struct RecoveryPlanner: Sendable {
         }
     }
 
-    private func cut(at point: LogPoint, _ branch: RecoveryBranch, _ plan: inout RecoveryPlan) {
-        plan.cut = point
+    private func truncate(at point: LogPoint, _ branch: RecoveryBranch, _ plan: inout RecoveryPlan)
+    {
+        plan.truncationPoint = point
         plan.branches.insert(branch)
     }
 

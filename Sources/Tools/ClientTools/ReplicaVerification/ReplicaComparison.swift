@@ -22,7 +22,7 @@ struct ReplicaComparison {
     }
 
     /// The first offset at which two replicas diverge, with a description.
-    struct Difference: Hashable, Sendable {
+    struct Divergence: Hashable, Sendable {
         let offset: Offset
         let message: String
     }
@@ -61,7 +61,7 @@ struct ReplicaComparison {
     /// Returns the first difference.
     mutating func add(
         _ pieces: [Fingerprint], of replica: BrokerID, upTo next: Offset
-    ) -> Difference? {
+    ) -> Divergence? {
         for index in cursors.indices where cursors[index].replica == replica {
             precondition(next > cursors[index].next, "each fetch must advance the offset")
             cursors[index].pieces = pieces[...].filter { $0.offsets.lowerBound < end }[...]
@@ -70,7 +70,7 @@ struct ReplicaComparison {
         return compare()
     }
 
-    private mutating func compare() -> Difference? {
+    private mutating func compare() -> Divergence? {
         while pendingFetches.isEmpty {
             guard let first = cursors.compactMap({ $0.pieces.first?.offsets.lowerBound }).min()
             else { return nil }
@@ -79,7 +79,7 @@ struct ReplicaComparison {
         return nil
     }
 
-    private mutating func compare(at offset: Offset) -> Difference? {
+    private mutating func compare(at offset: Offset) -> Divergence? {
         var model: (replica: BrokerID, piece: Fingerprint)?
         var lacking: BrokerID?
         for index in cursors.indices {
@@ -95,14 +95,14 @@ struct ReplicaComparison {
                 continue
             }
             guard piece == model.piece else {
-                return Difference(
+                return Divergence(
                     offset: offset,
                     message: "replica \(replica.rawValue) has \(Self.describe(piece)), replica "
                         + "\(model.replica.rawValue) has \(Self.describe(model.piece))")
             }
         }
         guard let lacking, let model, !isCompacted else { return nil }
-        return Difference(
+        return Divergence(
             offset: offset,
             message:
                 "replica \(lacking.rawValue) lacks data that replica \(model.replica.rawValue) "

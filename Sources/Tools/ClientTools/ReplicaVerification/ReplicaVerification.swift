@@ -161,7 +161,7 @@ struct ReplicaVerification: Sendable {
 
     private func compare(
         _ plan: PartitionTarget, _ outcome: Outcome, _ progress: inout ProgressIndicator
-    ) async throws(ReadFailure) -> ReplicaComparison.Difference? {
+    ) async throws(ReadFailure) -> ReplicaComparison.Divergence? {
         var comparison = ReplicaComparison(
             of: outcome.compared, range: outcome.range, isCompacted: plan.isCompacted)
         while case let wanted = comparison.pendingFetches, !wanted.isEmpty {

@@ -37,7 +37,7 @@ package enum DoctorCommand: Tool {
                 client, using: probe, arguments, until: deadline, readsTimestamps: true)
             await probe.close()
             report = DoctorReport(
-                findings: HealthReport(snapshot.observations).findings,
+                findings: HealthReport(snapshot.healthData).findings,
                 examined: [
                     ("brokers", snapshot.cluster.nodes.count), ("topics", snapshot.topics.count),
                     ("partitions", snapshot.partitions.count),
@@ -49,7 +49,7 @@ package enum DoctorCommand: Tool {
             if HealthVerdict(report.findings) != .unavailable {
                 let inspector = ProductionInspector(client: client, runtime: try host.runtime())
                 let observed = await inspector.inspect(snapshot, until: deadline)
-                report.productionGaps = ProductionChecklist(snapshot.observations, observed).gaps
+                report.productionGaps = ProductionChecklist(snapshot.healthData, observed).gaps
             }
         }
         for line in arguments.has("json") ? [report.json] : report.lines { host.output.line(line) }

@@ -167,11 +167,11 @@ struct NodeInspector: Sendable {
                 total: try host.fileSystem.totalBytes(at: directory),
                 free: try host.fileSystem.freeBytes(at: directory))
             let inodes = try host.fileSystem.inodeCounts(at: directory)
-            var observed = DirectoryObservation(
+            var observed = DirectoryHealthData(
                 path: directory, state: .online, bytes: bytes,
                 inodes: inodes.map { Capacity(total: $0.total, free: $0.free) })
             observed.isMetadataOnly = !configuration.logDirectories.contains(directory)
-            var node = NodeObservations(id: configuration.nodeID, now: SystemClock.wall())
+            var node = NodeHealthData(id: configuration.nodeID, now: SystemClock.wall())
             (node.isBroker, node.directories) = (configuration.isBroker, [observed])
             if observed.needsLogSize { node.logBytes = try logSize(in: directory) }
             found.findings += node.diskFindings()
@@ -310,7 +310,7 @@ struct NodeInspector: Sendable {
             do {
                 let context = try LinuxTransport().makeTLSContext(
                     try node.readTLS(of: listener).get())
-                var observed = NodeObservations(id: node.nodeID, now: SystemClock.wall())
+                var observed = NodeHealthData(id: node.nodeID, now: SystemClock.wall())
                 observed.isBroker = node.isBroker
                 if let expiry = context.expiresAt {
                     observed.certificates = [

@@ -19,14 +19,14 @@ struct ProductionInspector: Sendable {
     /// Requests the configs of the reachable brokers in `snapshot`, and then the status of the backup that these
     /// configs refer to.
     func inspect(_ snapshot: ClusterSnapshot, until deadline: Instant) async
-        -> ProductionObservations
+        -> ProductionChecklistData
     {
         let responses = await withDeadline(deadline) {
             await concurrently(snapshot.reachableBrokers) { broker throws(ClientError) in
                 try await configs(of: broker)
             }
         }
-        var observed = ProductionObservations()
+        var observed = ProductionChecklistData()
         for (broker, response) in responses {
             switch response {
             case .success(let configs): observed.configs[broker.id] = .described(configs)
@@ -56,7 +56,7 @@ struct ProductionInspector: Sendable {
     }
 
     private static func backup(at url: String, until deadline: Instant) async
-        -> ProductionObservations.Backup
+        -> ProductionChecklistData.Backup
     {
         let timeout = min(responseTimeout, deadline - SystemClock.monotonic())
         guard timeout.inMilliseconds > 0 else {

@@ -39,7 +39,8 @@ package enum ExplainCommand: Tool {
                     ? "A topic's name and a partition number must follow 'partition', such as orders-0."
                     : "The name of a \(kind) must follow '\(kind)'.")
         }
-        let observation = try arguments.number("observe", in: 1...3_600).map { (seconds: Int64) in
+        let observationPeriod = try arguments.number("observe", in: 1...3_600).map {
+            (seconds: Int64) in
             Duration.seconds(seconds)
         }
         var client = try host.clientConfiguration(arguments)
@@ -49,7 +50,8 @@ package enum ExplainCommand: Tool {
         let admin = try await host.diagnosticAdmin(client, arguments)
         let explainer = Explainer(
             admin: admin, client: try host.probeConfiguration(arguments),
-            runtime: try host.runtime(), observation: observation ?? Explainer.defaultObservation)
+            runtime: try host.runtime(),
+            observationPeriod: observationPeriod ?? Explainer.defaultObservationPeriod)
         let explanation = try await requireSuccess(await explainer.explain(subject))
         await admin.close()
         let lines =

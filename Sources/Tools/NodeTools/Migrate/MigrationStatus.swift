@@ -47,7 +47,7 @@ struct MigrationStatus: Sendable {
     ) {
         let (snapshot, implementations) = (observation.snapshot, observation.implementations)
         let safety = StopSafety(
-            snapshot.observations, caughtUpVoters: observation.caughtUpVoters, lostNodes: lostNodes)
+            snapshot.healthData, caughtUpVoters: observation.caughtUpVoters, lostNodes: lostNodes)
         let quorum = snapshot.quorum.value
         let brokers = Set(snapshot.cluster.nodes.map(\.id))
         let voters = Set(quorum?.voters.map(\.id) ?? [])

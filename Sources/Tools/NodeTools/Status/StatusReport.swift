@@ -40,7 +40,7 @@ struct StatusReport: Sendable {
 
     let snapshot: ClusterSnapshot
     let groups: GroupLags
-    let observed: ClusterObservations
+    let observed: ClusterHealthData
     let health: HealthReport
     let nodes: [Node]
     /// The unavailable and under-replicated partitions, sorted by descending severity.
@@ -49,7 +49,7 @@ struct StatusReport: Sendable {
     init(snapshot: ClusterSnapshot, groups: GroupLags, drainedBrokers: Set<BrokerID>? = nil) {
         self.snapshot = snapshot
         self.groups = groups
-        var observed = snapshot.observations
+        var observed = snapshot.healthData
         if !groups.failures.isEmpty {
             observed.groupsFailure = groups.failures.joined(separator: "; ")
         }
@@ -68,7 +68,7 @@ struct StatusReport: Sendable {
     }
 
     private static func nodes(
-        _ snapshot: ClusterSnapshot, _ observed: ClusterObservations, drained: Set<BrokerID>?
+        _ snapshot: ClusterSnapshot, _ observed: ClusterHealthData, drained: Set<BrokerID>?
     ) -> [Node] {
         var leaders: [BrokerID: Int] = [:]
         var replicas: [BrokerID: Int] = [:]
@@ -102,7 +102,7 @@ struct StatusReport: Sendable {
         }
     }
 
-    private static func state(of broker: BrokerObservation, _ observed: ClusterObservations)
+    private static func state(of broker: BrokerHealthData, _ observed: ClusterHealthData)
         -> String
     {
         if broker.isFenced { return "fenced" }

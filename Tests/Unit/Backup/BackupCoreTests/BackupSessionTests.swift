@@ -201,9 +201,9 @@ struct BackupSessionTests {
 
     @Test mutating func `an offset gap that is read during an attempt prevents the point`() throws {
         session.beginAttempt()
-        session.receive(sweep: [partition: Offset(3)])
-        session.receive(settled: [])
-        session.receive(sweep: [partition: Offset(6)])
+        session.receive(highWatermarks: [partition: Offset(3)])
+        session.receive(producersWithoutPendingMarkers: [])
+        session.receive(highWatermarks: [partition: Offset(6)])
         try fetch(5)
         guard case .invalid = session.search(in: topology) else {
             Issue.record("the attempt has a cut")

@@ -10,35 +10,40 @@ struct ConsistentCutTests {
     private func run(
         _ offsets: Range<Int64>, marker: Int64?, producer: Int64 = 1, epoch: Int16 = 0,
         isCommitted: Bool = true, commits: [OffsetCommit] = []
-    ) -> TransactionRun {
-        TransactionRun(
+    ) -> TransactionPart {
+        TransactionPart(
             producerID: ProducerID(producer), producerEpoch: epoch,
             offsets: Offset(offsets.lowerBound)..<Offset(offsets.upperBound),
             markerOffset: marker.map { Offset($0) }, isCommitted: isCommitted && marker != nil,
             commits: commits)
     }
 
-    private func log(_ partition: TopicPartition, _ sweeps: [Int64], _ runs: TransactionRun...)
+    private func log(
+        _ partition: TopicPartition, _ highWatermarks: [Int64], _ transactions: TransactionPart...
+    )
         -> ConsistentCut.Log
     {
         ConsistentCut.Log(
-            partition: partition, highWatermarks: sweeps.map { Offset($0) }, runs: runs)
+            partition: partition, highWatermarks: highWatermarks.map { Offset($0) },
+            transactions: transactions)
     }
 
-    private func settled(_ gaps: Bool...) -> [Set<ProducerID>] {
+    private func withoutPendingMarkers(_ gaps: Bool...) -> [Set<ProducerID>] {
         gaps.map { $0 ? [ProducerID(1), ProducerID(2)] : [] }
     }
 
-    @Test func `an open transaction of a settled producer is aborted`() throws {
+    @Test func `the cut aborts an open transaction of a producer without pending markers`() throws {
         let cut = try ConsistentCut(
-            of: [log(a, [2, 2], run(0..<2, marker: nil))], settled: settled(true))
+            of: [log(a, [2, 2], run(0..<2, marker: nil))],
+            producersWithoutPendingMarkers: withoutPendingMarkers(true))
         #expect(cut.markers(of: 0).map(\.isCommit) == [false])
     }
 
     @Test func `an open transaction stays undecided while its producer may be writing markers`() {
         #expect(throws: ConsistentCut.Undecided(partition: a, producerID: ProducerID(1))) {
             try ConsistentCut(
-                of: [log(a, [2, 2, 2], run(0..<2, marker: nil))], settled: settled(false, false))
+                of: [log(a, [2, 2, 2], run(0..<2, marker: nil))],
+                producersWithoutPendingMarkers: withoutPendingMarkers(false, false))
         }
     }
 
@@ -51,19 +56,21 @@ struct ConsistentCutTests {
             log(a, [2, 2, 2, 2], run(0..<1, marker: 1)),
             log(b, [0, 3, 4, 4], run(1..<3, marker: 3)),
         ]
-        let cut = try ConsistentCut(of: logs, settled: settled(false, false, true))
+        let cut = try ConsistentCut(
+            of: logs, producersWithoutPendingMarkers: withoutPendingMarkers(false, false, true))
         #expect(cut.ends == [Offset(2), Offset(3)])
         #expect(cut.markers(of: 0).isEmpty)
         #expect(cut.markers(of: 1).map(\.isCommit) == [true])
     }
 
-    @Test func `a later transaction with the same epoch is excluded once the producer has settled`()
+    @Test func `a later transaction of the same epoch is excluded if no markers are pending`()
         throws
     {
         let logs = [
             log(a, [2, 2, 2], run(0..<1, marker: 1)), log(b, [1, 1, 2], run(0..<1, marker: 1)),
         ]
-        let cut = try ConsistentCut(of: logs, settled: settled(true, false))
+        let cut = try ConsistentCut(
+            of: logs, producersWithoutPendingMarkers: withoutPendingMarkers(true, false))
         #expect(cut.markers(of: 1).map(\.isCommit) == [false])
     }
 
@@ -72,15 +79,18 @@ struct ConsistentCutTests {
             log(a, [1, 2, 2], run(0..<1, marker: 1)),
             log(b, [0, 0, 1], run(0..<1, marker: nil, epoch: 1)),
         ]
-        let cut = try ConsistentCut(of: logs, settled: settled(false, false))
+        let cut = try ConsistentCut(
+            of: logs, producersWithoutPendingMarkers: withoutPendingMarkers(false, false))
         #expect(cut.markers(of: 0).map(\.isCommit) == [true])
         #expect(cut.ends[1] == .zero)
     }
 
-    @Test func `an aborted transaction is never committed`() throws {
+    @Test func `the cut never appends a commit marker to an aborted transaction`() throws {
         let logs = [log(a, [1, 2, 2], run(0..<1, marker: 1, isCommitted: false))]
         #expect(
-            try ConsistentCut(of: logs, settled: settled(false, false)).markers(of: 0).map(
+            try ConsistentCut(
+                of: logs, producersWithoutPendingMarkers: withoutPendingMarkers(false, false)
+            ).markers(of: 0).map(
                 \.isCommit) == [false])
     }
 
@@ -94,6 +104,9 @@ struct ConsistentCutTests {
         let logs = [
             log(a, [1, 9, 9]), log(offsets, [2, 2, 2], run(0..<1, marker: 1, commits: [commit])),
         ]
-        #expect(try ConsistentCut(of: logs, settled: settled(true, true)).ends[0] == Offset(5))
+        #expect(
+            try ConsistentCut(
+                of: logs, producersWithoutPendingMarkers: withoutPendingMarkers(true, true)
+            ).ends[0] == Offset(5))
     }
 }

@@ -51,8 +51,8 @@ struct EarlyDeletionTests {
             .records(SharedBytes(joining: batches)), of: try #require(next), now: now)
         session.beginAttempt()
         for _ in 0..<3 {
-            session.receive(sweep: [partition: Offset(end)])
-            session.receive(settled: [])
+            session.receive(highWatermarks: [partition: Offset(end)])
+            session.receive(producersWithoutPendingMarkers: [])
         }
         guard case .found(let candidate) = session.search(in: topology) else {
             throw BackupError("The session has found no cut.")

@@ -50,9 +50,9 @@ struct PartialPointTests {
             highWatermarks: ends.filter { session.includedPartitions.contains($0.key) },
             in: topology, now: Timestamp(second * 1_000))
         session.beginAttempt()
-        session.receive(sweep: ends)
-        session.receive(settled: [])
-        session.receive(sweep: ends)
+        session.receive(highWatermarks: ends)
+        session.receive(producersWithoutPendingMarkers: [])
+        session.receive(highWatermarks: ends)
         guard case .found(let candidate) = session.search(in: topology) else {
             throw BackupError("no cut")
         }

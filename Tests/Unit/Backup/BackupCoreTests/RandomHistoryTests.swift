@@ -240,9 +240,9 @@ final class RandomHistory {
 
     private func findCut() -> BackupSession.Candidate? {
         session.beginAttempt()
-        for _ in 0..<SweepHistory.sweepsPerSearch {
-            session.receive(sweep: source.offsets(\.records.count))
-            session.receive(settled: [])
+        for _ in 0..<HighWatermarkReadings.readingsPerSearch {
+            session.receive(highWatermarks: source.offsets(\.records.count))
+            session.receive(producersWithoutPendingMarkers: [])
         }
         guard case .found(let candidate) = session.search(in: source.topology) else { return nil }
         return candidate

@@ -57,7 +57,7 @@ struct RestoreVerdictTests {
                 startTime: state.logs[id]?.startTime ?? Timestamp((second - 1) * 1_000))
             next.cuts[id] = LogCut(
                 offsets: Offset(log.start)..<end, leaderEpoch: .zero, markers: [])
-            next.progress[id] = LogProgress(position: end, lastEpoch: .zero, openRuns: [])
+            next.progress[id] = LogProgress(position: end, lastEpoch: .zero, openTransactions: [])
             let copied = log.copiedFrom.map { Offset($0) } ?? state.progress[id]?.position ?? .zero
             manifest.chunks.append(
                 ObjectManifest.Chunk(log: id, offsets: copied..<end, size: 1, checksum: 0))
@@ -99,7 +99,7 @@ struct RestoreVerdictTests {
         ]
         for (second, step) in steps.enumerated() {
             try addPoint([Log(start: step.start, end: step.end)], atSecond: Int64(second + 1))
-            #expect(verdict.shortenings.map { $0.offsetCount } == step.reported)
+            #expect(verdict.largeRetentionDeletions.map { $0.offsetCount } == step.reported)
         }
     }
 

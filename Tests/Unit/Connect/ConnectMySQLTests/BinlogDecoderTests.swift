@@ -157,7 +157,7 @@ import Testing
             let fixture = try DecoderFixture(["database.include.list": "shop"])
             try fixture.decode([.gtid(1), .query(statement)])
             let due = fixture.writer.events.checks.withState {
-                $0.ledger.dueTables(now: 0, interval: 0)
+                $0.tracker.dueTables(now: 0, interval: 0)
             }
             #expect(due == tables, "\(statement)")
         }

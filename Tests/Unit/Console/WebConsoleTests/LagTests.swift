@@ -92,7 +92,7 @@ struct LagTests {
             duration: .seconds(20), cause: "the disk is full")
         for state in ["Stable", "CompletingRebalance"] {
             var found = evidence(committed: 20...20, end: 50...50, state: state)
-            var coordinator = NodeObservations(id: 1, now: 0)
+            var coordinator = NodeHealthData(id: 1, now: 0)
             coordinator.failingRequests = [failure]
             found.snapshot.nodes[1] = .observed(coordinator)
             let own = ExplanationChecks.groupFindings(found, group: "g")
@@ -107,7 +107,7 @@ struct LagTests {
     @Test func `explain omits a failed broker that hosts no examined replica`() {
         var found = evidence(committed: 50...50, end: 50...50)
         found.snapshot.reachability = [1: .down(reason: "refused")]
-        let all = HealthReport(found.snapshot.observations).findings
+        let all = HealthReport(found.snapshot.healthData).findings
         #expect(all.contains { $0.isOf(.brokerDown) })
         #expect(ExplanationChecks.partitionFindings(found).isEmpty)
     }

@@ -42,11 +42,11 @@ struct CutFixture {
         return all
     }
 
-    /// Appends an attempt. Each element of `sweeps` is one reading of the high watermarks in the order of `partitions`,
-    /// with nil for an offline partition. No transaction marker is being written for the producers 7 and 8 between the
-    /// readings.
+    /// Appends an attempt. Each element of `readings` is one reading of the high watermarks in the order of
+    /// `partitions`, with nil for an offline partition. No transaction marker is being written for the producers 7 and
+    /// 8 between the readings.
     @discardableResult
-    mutating func attempt(at time: Timestamp = 1, _ sweeps: [Offset?]...) -> CutAttempt {
+    mutating func attempt(at time: Timestamp = 1, _ readings: [Offset?]...) -> CutAttempt {
         let snapshots = offsetsCopy.map { [$0.partition: $0.offsetsSnapshot] } ?? [:]
         var attempt = CutAttempt(
             time: time, sourcePartitions: Set(partitions).union(snapshots.keys), progress: progress,
@@ -54,20 +54,22 @@ struct CutFixture {
             logStarts: Dictionary(uniqueKeysWithValues: partitions.map { ($0, .zero) }))
         attempt.assumesLinkDelay = assumesLinkDelay
         attempt.confirmedHighWatermarks = confirmedHighWatermarks
-        for sweep in sweeps.count == 1 ? sweeps + sweeps : sweeps {
+        for reading in readings.count == 1 ? readings + readings : readings {
             var ends = snapshots.mapValues { _ in offsetsCopy?.position ?? .zero }
-            for (partition, end) in zip(partitions, sweep) { ends[partition] = end }
-            attempt.receive(sweep: ends, settled: [7, 8])
+            for (partition, end) in zip(partitions, reading) { ends[partition] = end }
+            attempt.receive(highWatermarks: ends, producersWithoutPendingMarkers: [7, 8])
         }
         history.append(attempt, topics: topics.filter(\.state.phase.isCopying), progress: progress)
         return attempt
     }
 
     /// Lets the destination commit a partition up to `end`.
-    mutating func copy(_ partition: String, upTo end: Int64, _ runs: ClusterMirrorReport.Run...) {
+    mutating func copy(
+        _ partition: String, upTo end: Int64, _ transactions: ClusterMirrorReport.Run...
+    ) {
         reports[partition]?.logEndOffset = end
         reports[partition]?.highWatermark = end
-        reports[partition]?.runs = runs
+        reports[partition]?.runs = transactions
     }
 
     var selection: CutSelection {

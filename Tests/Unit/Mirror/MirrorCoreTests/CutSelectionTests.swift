@@ -113,7 +113,7 @@ struct CutSelectionTests {
         #expect(fixture.store() == [nil, 2, 5])
     }
 
-    @Test func `an undecided attempt is completed with the sweeps of the next attempt`() {
+    @Test func `an undecided attempt is completed with the readings of the next attempt`() {
         var fixture = CutFixture(["t": 1])
         fixture.attempt(at: 1, [1], [2])
         fixture.attempt(at: 2, [2], [2], [3], [3])

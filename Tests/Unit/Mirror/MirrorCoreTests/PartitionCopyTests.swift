@@ -29,12 +29,14 @@ struct PartitionCopyTests {
     }
 
     /// Returns a copy whose log ends with `last`, and that had all records of the source at the time 0.
-    private func copy(after last: SharedBytes, topic: Identifier = "t", open: [TransactionRun] = [])
+    private func copy(
+        after last: SharedBytes, topic: Identifier = "t", open: [TransactionPart] = []
+    )
         throws -> PartitionCopy
     {
         var end = PartitionCopy.LocalEnd()
         let header = try RecordBatchHeader(last)
-        (end.offset, end.lastBatch, end.openRuns) = (header.nextOffset, header, open)
+        (end.offset, end.lastBatch, end.openTransactions) = (header.nextOffset, header, open)
         return PartitionCopy(TopicPartition(topic, 0), from: end, caughtUpTime: 0, seed: 1)
     }
 
@@ -124,14 +126,14 @@ struct PartitionCopyTests {
         `a purged repartition topic continues, and aborts the transaction whose marker was deleted`()
         throws
     {
-        let open = TransactionRun(of: 7, epoch: 0, offsets: 4..<5)
+        let open = TransactionPart(of: 7, epoch: 0, offsets: 4..<5)
         var copy = try copy(
             after: batch(at: 4, producer: 7), topic: "app-repartition", open: [open])
         skip(&copy, to: 9)
         // The log start offset lies inside the batch.
         let appended = try feed(&copy, batch(at: 8, count: 2), end: 10)
         #expect(appended.map(\.baseOffset) == [5, 8] && appended[0].isControl)
-        #expect(copy.failure == nil && copy.runs.isEmpty)
+        #expect(copy.failure == nil && copy.transactions.isEmpty)
     }
 
     @Test(arguments: [
@@ -154,7 +156,7 @@ struct PartitionCopyTests {
         stable: Offset, fails: Bool
     ) throws {
         let (last, open) = (
-            try batch(at: 4, producer: 7), TransactionRun(of: 7, epoch: 0, offsets: 4..<5)
+            try batch(at: 4, producer: 7), TransactionPart(of: 7, epoch: 0, offsets: 4..<5)
         )
         var copy = try copy(after: last, open: [open])
         try feed(&copy, last, batch(at: 8), end: 9, at: 5_000, stable: stable)
@@ -200,9 +202,9 @@ struct PartitionCopyTests {
             EndTransactionMarker(isCommit: true, coordinatorEpoch: 0), producerID: 7,
             producerEpoch: 0, timestamp: 1, offset: 6, leaderEpoch: 3)
         try feed(&copy, batch(at: 4), batch(at: 5, producer: 7), marker, end: 7)
-        copy.forgetRuns(endingBelow: 6)
-        #expect(copy.runs.map(\.markerOffset) == [6])
-        copy.forgetRuns(endingBelow: 7)
-        #expect(copy.runs.isEmpty)
+        copy.forgetTransactions(endingBelow: 6)
+        #expect(copy.transactions.map(\.markerOffset) == [6])
+        copy.forgetTransactions(endingBelow: 7)
+        #expect(copy.transactions.isEmpty)
     }
 }

@@ -9,7 +9,7 @@ struct TopicOwnershipTests {
     private func site(
         _ name: String, end: Int64, copying source: String? = nil, phase: MirrorPhase = .stopped,
         epoch: Int32 = 1_000, wasSwitched: Bool = false, isFenced: Bool = false
-    ) -> TopicOwnership.Observation {
+    ) -> TopicOwnership.TopicState {
         let id = UUID(high: 1, low: 1)
         let state = source.map {
             MirroredTopicState(
@@ -22,7 +22,7 @@ struct TopicOwnershipTests {
     }
 
     private func start(
-        in local: TopicOwnership.Observation, from remote: TopicOwnership.Observation,
+        in local: TopicOwnership.TopicState, from remote: TopicOwnership.TopicState,
         isConfirmed: Bool = false
     ) -> String {
         switch TopicOwnership(local: local, remote: remote).start(isConfirmed: isConfirmed) {

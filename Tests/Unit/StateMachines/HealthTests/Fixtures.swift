@@ -3,44 +3,44 @@ import TextFormats
 
 @testable import Health
 
-extension ClusterObservations {
+extension ClusterHealthData {
     /// A healthy cluster of three combined nodes with the partition `t-0`, which broker 1 leads.
-    static var healthy: ClusterObservations {
-        var cluster = ClusterObservations(clusterID: "c", now: Timestamp(100_000))
+    static var healthy: ClusterHealthData {
+        var cluster = ClusterHealthData(clusterID: "c", now: Timestamp(100_000))
         for number: Int32 in 1...3 { cluster.addBroker(number) }
         cluster.setVoters(lastFetches: [100_000, 99_900, 99_950])
         let all = [1, 2, 3].map { BrokerID($0) }
-        var partition = PartitionObservation(
+        var partition = PartitionHealthData(
             name: TopicPartition("t", 0), leader: all[0], replicas: all, inSyncReplicas: all)
         partition.minInSync = 2
-        cluster.topics = [TopicObservation(name: "t", partitions: [partition])]
+        cluster.topics = [TopicHealthData(name: "t", partitions: [partition])]
         return cluster
     }
 
-    var partition: PartitionObservation {
+    var partition: PartitionHealthData {
         get { topics[0].partitions[0] }
         set { topics[0].partitions[0] = newValue }
     }
 
-    /// The observations that a responding node has made of itself.
-    subscript(node number: Int32) -> NodeObservations {
+    /// The health data that a responding node has reported about itself.
+    subscript(node number: Int32) -> NodeHealthData {
         get { observedNodes.first { $0.id.rawValue == number } ?? .init(id: .none, now: now) }
         set { nodes[BrokerID(number)] = .observed(newValue) }
     }
 
     mutating func addBroker(_ number: Int32) {
-        var broker = BrokerObservation(
+        var broker = BrokerHealthData(
             id: BrokerID(number), address: "h:\(number)", isFenced: false)
         broker.reachability = .reachable
         brokers.append(broker)
-        var node = NodeObservations(id: broker.id, now: now)
+        var node = NodeHealthData(id: broker.id, now: now)
         node.directories = [
             .init(path: "/d", state: .online, bytes: Capacity(total: 100 << 20, free: 50 << 20))
         ]
         self[node: number] = node
     }
 
-    /// Adds the observations of a controller without the broker role.
+    /// Adds the health data of a controller without the broker role.
     mutating func addController(_ number: Int32) {
         addBroker(number)
         brokers.removeLast()
@@ -72,16 +72,16 @@ extension ClusterObservations {
     }
 
     /// Sets voters with consecutive IDs from 1. Voter 1 is the leader. Voters above 3 are dedicated controllers.
-    mutating func setVoters(lastFetches: [Int64], observers: [QuorumObservation.Replica] = []) {
+    mutating func setVoters(lastFetches: [Int64], observers: [QuorumHealthData.Replica] = []) {
         for index in lastFetches.indices.dropFirst(3) { addController(Int32(index + 1)) }
         setVoters(lastFetches.enumerated().map { .replica(Int32($0 + 1), fetched: $1) }, observers)
     }
 
     mutating func setVoters(
-        _ voters: [QuorumObservation.Replica], _ observers: [QuorumObservation.Replica] = []
+        _ voters: [QuorumHealthData.Replica], _ observers: [QuorumHealthData.Replica] = []
     ) {
         quorum = .described(
-            QuorumObservation(
+            QuorumHealthData(
                 leader: BrokerID(1), epoch: Term(3), highWatermark: Offset(5), voters: voters,
                 observers: observers))
     }
@@ -108,7 +108,7 @@ extension ClusterObservations {
     }
 }
 
-extension QuorumObservation.Replica {
+extension QuorumHealthData.Replica {
     static func replica(
         _ number: Int32, fetched: Int64, directory: UInt64 = 700, logEnd: Int64 = 5,
         caughtUp: Int64? = nil
@@ -125,10 +125,10 @@ struct Situation: Sendable {
     let name: String
     /// The findings in their order, each as its severity and its check, separated by commas.
     let expected: String
-    let cluster: ClusterObservations
+    let cluster: ClusterHealthData
 
-    init(_ name: String, _ expected: String, _ change: (inout ClusterObservations) -> Void) {
-        var cluster = ClusterObservations.healthy
+    init(_ name: String, _ expected: String, _ change: (inout ClusterHealthData) -> Void) {
+        var cluster = ClusterHealthData.healthy
         change(&cluster)
         (self.name, self.expected, self.cluster) = (name, expected, cluster)
     }

@@ -13,7 +13,7 @@ struct HealthReportTests {
         }
     }
 
-    @Test func `every check that examines observations has a situation`() {
+    @Test func `every check that examines health data has a situation`() {
         let covered = Set(Situation.all.flatMap(\.report.findings).map(\.check))
         #expect(HealthCheck.allCases.filter { !covered.contains($0.rawValue) } == [.noBroker])
     }
@@ -36,7 +36,7 @@ struct HealthReportTests {
 
     @Test func `any combination of timeouts makes a healthy cluster only unverified`() {
         let reason = "no response within 2.5 s"
-        let timeouts: [(inout ClusterObservations) -> Void] = [
+        let timeouts: [(inout ClusterHealthData) -> Void] = [
             { $0.quorum = .unknown(reason: reason) }, { $0.topicsFailure = reason },
             { $0.brokers[0].reachability = .unresponsive(reason: reason) },
             { $0.brokers[1].reachability = .unresponsive(reason: reason) },
@@ -47,7 +47,7 @@ struct HealthReportTests {
             },
         ]
         for combination in 1..<1 << timeouts.count {
-            var cluster = ClusterObservations.healthy
+            var cluster = ClusterHealthData.healthy
             cluster.useDedicatedController()
             for (bit, apply) in timeouts.enumerated() where combination >> bit & 1 == 1 {
                 apply(&cluster)
@@ -74,7 +74,7 @@ struct HealthReportTests {
 
     @Test func `a cluster of which nothing was observed is not healthy`() {
         #expect(
-            HealthReport(ClusterObservations(clusterID: "c", now: .none)).verdict == .unverified)
+            HealthReport(ClusterHealthData(clusterID: "c", now: .none)).verdict == .unverified)
     }
 
     @Test func `the tolerated failures count only voters and replicas that work`() {
@@ -105,11 +105,11 @@ struct HealthReportTests {
     }
 
     @Test func `the only remedy for a full metadata directory is a larger disk`() {
-        var directory = DirectoryObservation(path: "/metadata", state: .full)
+        var directory = DirectoryHealthData(path: "/metadata", state: .full)
         directory.isMetadataOnly = true
-        var node = NodeObservations(id: BrokerID(1), now: Timestamp(0))
+        var node = NodeHealthData(id: BrokerID(1), now: Timestamp(0))
         node.directories = [directory]
-        #expect(NodeObservations(node.json)?.diskFindings().flatMap(\.remedies) == [.enlargeDisk])
+        #expect(NodeHealthData(node.json)?.diskFindings().flatMap(\.remedies) == [.enlargeDisk])
     }
 
     @Test func `a risk has the date at which it becomes a failure`() {
@@ -139,19 +139,19 @@ struct HealthReportTests {
         }
     }
 
-    @Test func `a node's observations survive their encoding, and a malformed part rejects them`() {
+    @Test func `a node's health data survives encoding, and is rejected if a part is malformed`() {
         for node in Situation.all.flatMap(\.cluster.observedNodes) {
-            #expect(NodeObservations(node.json)?.json == node.json)
+            #expect(NodeHealthData(node.json)?.json == node.json)
         }
         for (id, response) in Situation.all.flatMap(\.cluster.nodes) {
             let relayed = NodeResponse.relayed(in: .array([response.json(of: id)]))
             #expect(relayed[id]?.json(of: id) == response.json(of: id))
         }
-        let members = ClusterObservations.healthy[node: 1].json.members ?? []
+        let members = ClusterHealthData.healthy[node: 1].json.members ?? []
         let malformed = members.map { member -> (String, JSONValue) in
             (member.name, member.name == "directories" ? .array([.null]) : member.value)
         }
-        #expect(NodeObservations(JSONValue(entries: malformed)) == nil)
+        #expect(NodeHealthData(JSONValue(entries: malformed)) == nil)
     }
 }
 

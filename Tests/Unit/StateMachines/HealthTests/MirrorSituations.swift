@@ -49,7 +49,7 @@ extension Situation {
     ]
 }
 
-extension ClusterObservations {
+extension ClusterHealthData {
     /// Adds a mirror of the topic `t`, which broker 2 coordinates.
     fileprivate mutating func addMirror(
         _ phase: MirrorPhase = .mirroring, failure: String = "", problems: [String] = [],
@@ -59,7 +59,7 @@ extension ClusterObservations {
             bootstrapServers: "s:1", problems: problems, warnings: warnings,
             topics: [.mirrored(phase, failure: failure)])
         for number: Int32 in 1...3 {
-            let progress = MirrorObservation.Progress(described, sourceFailure: sourceFailure)
+            let progress = MirrorHealthData.Progress(described, sourceFailure: sourceFailure)
             self[node: number].mirrors = [
                 .init(name: "dr", coordinator: BrokerID(2), progress: number == 2 ? progress : nil)
             ]
@@ -85,7 +85,7 @@ extension ClusterMirrorResult.Topic {
 }
 
 @Suite("The lag of a mirror")
-struct MirrorObservationTests {
+struct MirrorHealthDataTests {
     @Test func `a mirror has the total lag and the oldest cut of its active topics`() {
         // Each row has the topics, the source's failure, and the lag, its time and the cut's age.
         let rows: [([ClusterMirrorResult.Topic], String?, [Int64?])] = [
@@ -100,7 +100,7 @@ struct MirrorObservationTests {
             ([.mirrored(.stopped)], nil, [nil, nil, nil]),
         ]
         for (topics, failure, expected) in rows {
-            let mirror = MirrorObservation(
+            let mirror = MirrorHealthData(
                 name: "dr", coordinator: BrokerID(1),
                 progress: .init(.init(topics: topics), sourceFailure: failure))
             let found = [mirror.lag, mirror.lagTime?.inMilliseconds, mirror.cutAge?.inMilliseconds]

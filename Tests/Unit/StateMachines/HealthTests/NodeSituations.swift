@@ -89,7 +89,7 @@ extension Situation {
     ]
 }
 
-extension ClusterObservations {
+extension ClusterHealthData {
     fileprivate mutating func cut(
         from source: Int32, to target: Int32, at listener: UnreachablePeer.Listener
     ) {

@@ -14,11 +14,11 @@ struct ProductionChecklistTests {
         "min.insync.replicas": "2",
     ]
 
-    /// Returns the gaps of a cluster that meets every requirement until `change` modifies its observations.
+    /// Returns the gaps of a cluster that meets every requirement until `change` modifies its health data.
     private func gaps(
-        _ change: (inout ClusterObservations, inout ProductionObservations) -> Void
+        _ change: (inout ClusterHealthData, inout ProductionChecklistData) -> Void
     ) -> [String] {
-        var (cluster, observed) = (ClusterObservations.healthy, ProductionObservations())
+        var (cluster, observed) = (ClusterHealthData.healthy, ProductionChecklistData())
         for (index, broker) in cluster.brokers.enumerated() {
             cluster.brokers[index].rack = Identifier("zone-\(index)")
             cluster[node: broker.id.rawValue].scrapeAge = .seconds(10)
@@ -84,7 +84,7 @@ struct ProductionChecklistTests {
     @Test func `a backup is missing only if its own status shows a shortcoming`() {
         #expect(gaps { $1.backup = .notNamed } == ["backup unverified"])
         #expect(gaps { $1.backup = .failed(url: "u", reason: "timeout") } == ["backup unverified"])
-        let deficient: [ProductionObservations.Backup] = [
+        let deficient: [ProductionChecklistData.Backup] = [
             .running(url: "u", pointAge: nil, problem: nil),
             .running(url: "u", pointAge: .minutes(6), problem: nil),
             .running(url: "u", pointAge: .zero, problem: "An object is corrupt."),

@@ -49,7 +49,7 @@ extension Situation {
         Situation("a broker that cannot reach its own address", "error advertised-listener") {
             guard case .observed(var node)? = $0.nodes[BrokerID(1)] else { return }
             node.advertisedAddressFailure = "refused"
-            $0.nodes[BrokerID(1)] = NodeResponse(observations: node.json, of: node.id)
+            $0.nodes[BrokerID(1)] = NodeResponse(healthData: node.json, of: node.id)
         },
         Situation("an isolated broker", "error isolated-broker") {
             $0.brokers[1].isIsolated = true
@@ -73,7 +73,7 @@ extension Situation {
             node.outdatedReplicas = [
                 OutdatedReplica(partition: TopicPartition("orders", 0), obstacle: "no space")
             ]
-            $0.nodes[BrokerID(1)] = NodeResponse(observations: node.json, of: node.id)
+            $0.nodes[BrokerID(1)] = NodeResponse(healthData: node.json, of: node.id)
         },
         Situation("a duplicate", "error duplicate-broker-id") {
             $0.brokers[1].duplicateAddress = "x"
@@ -169,13 +169,13 @@ extension Situation {
             $0.quorum = .unknown(reason: "denied")
         },
         Situation("a server of another cluster", "error cluster-id-mismatch") {
-            $0.servers = [ServerObservation(address: "x", clusterID: "other")]
+            $0.servers = [ServerHealthData(address: "x", clusterID: "other")]
         },
         Situation("two quorums", "error quorum-disagreement, error metadata-divergence") {
             cluster in
             for number: Int32 in 1...2 {
-                var server = ServerObservation(address: "h:\(number)", clusterID: "c")
-                server.quorum = QuorumObservation(
+                var server = ServerHealthData(address: "h:\(number)", clusterID: "c")
+                server.quorum = QuorumHealthData(
                     leader: BrokerID(number), epoch: Term(1), highWatermark: Offset(5), voters: [],
                     observers: [])
                 server.metadata = (BrokerID(number), Offset(5), UInt64(number))
@@ -345,7 +345,7 @@ extension Situation {
         Situation("topics cannot be created", "error replication-factor") {
             $0[node: 1].replicaSettings = ["default.replication.factor": 4]
             $0.brokers[0].replicaSettings =
-                NodeObservations($0[node: 1].json)?.replicaSettings ?? [:]
+                NodeHealthData($0[node: 1].json)?.replicaSettings ?? [:]
         },
         Situation("transactions cannot be used", "note replication-factor") {
             $0.brokers[0].replicaSettings = ["transaction.state.log.replication.factor": 4]
@@ -417,7 +417,7 @@ extension Situation {
     ]
 }
 
-extension ClusterObservations {
+extension ClusterHealthData {
     fileprivate mutating func expireCertificate(inHours hours: Int64, lifetimeHours: Int64 = 8_760)
     {
         self[node: 1].certificates = [

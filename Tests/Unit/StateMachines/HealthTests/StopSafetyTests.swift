@@ -8,9 +8,9 @@ struct StopSafetyTests {
     /// Returns the checks that forbid stopping node 1 of three combined nodes. A `!` marks a permanent obstacle.
     private func obstacles(
         caughtUp: [Int32] = [1, 2, 3], lost: [Int32] = [],
-        _ change: (inout ClusterObservations) -> Void = { _ in }
+        _ change: (inout ClusterHealthData) -> Void = { _ in }
     ) -> [String] {
-        var cluster = ClusterObservations.healthy
+        var cluster = ClusterHealthData.healthy
         change(&cluster)
         let safety = StopSafety(
             cluster, caughtUpVoters: Set(caughtUp.map { BrokerID($0) }),
@@ -21,8 +21,8 @@ struct StopSafetyTests {
     }
 
     /// Returns true if broker 3, which is outside the ISR, must catch up before it is ready.
-    private func isAwaited(_ change: (inout ClusterObservations) -> Void = { _ in }) -> Bool {
-        var cluster = ClusterObservations.healthy
+    private func isAwaited(_ change: (inout ClusterHealthData) -> Void = { _ in }) -> Bool {
+        var cluster = ClusterHealthData.healthy
         cluster.observingNode = BrokerID(3)
         cluster.setISR(1, 2)
         change(&cluster)

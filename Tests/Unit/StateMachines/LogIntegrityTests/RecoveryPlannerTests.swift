@@ -27,7 +27,7 @@ private struct PlannerCase: Sendable {
         provenEnd: Offset, cutAt offset: Int64? = nil, inSegment base: Int64 = 0
     ) {
         expected.loss = ReplicaHealth.Loss(provenEnd: provenEnd)
-        expected.cut = offset.map { point($0, inSegment: base) }
+        expected.truncationPoint = offset.map { point($0, inSegment: base) }
     }
 
     mutating func corrupt(_ offsets: Range<Int64>, inSegment base: Int64) {
@@ -102,11 +102,11 @@ private let undamagedLogs: [PlannerCase] = [
     },
     PlannerCase("a torn write", [.tornWriteCut]) {
         $0.remainders[20] = .tornWrite
-        $0.expected.cut = point(30, inSegment: 20)
+        $0.expected.truncationPoint = point(30, inSegment: 20)
     },
     PlannerCase("a hole above the synced point", [.holeCut, .unclaimedBatchesKept]) {
         ($0.evidence.manifest, $0.sizes[10]) = (manifest(claiming: [0]), 50)
-        $0.expected.cut = point(15, inSegment: 10)
+        $0.expected.truncationPoint = point(15, inSegment: 10)
     },
     PlannerCase("invalid bytes after a complete sealed segment", [.sealedSegmentTrimmed]) {
         $0.remainders[0] = .corrupt

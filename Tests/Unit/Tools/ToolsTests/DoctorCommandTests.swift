@@ -34,10 +34,10 @@ struct DoctorTests {
             observers: [], endpoints: [:])
     }
 
-    static func observations(of id: BrokerID, setAside: [SetAsideSummary] = [])
+    static func healthData(of id: BrokerID, setAside: [SetAsideSummary] = [])
         -> NodeResponse
     {
-        var node = NodeObservations(id: id, now: 100_000)
+        var node = NodeHealthData(id: id, now: 100_000)
         node.setAside = setAside
         return .observed(node)
     }
@@ -50,7 +50,7 @@ struct DoctorTests {
             quorum: .success(quorum([100_000, 99_900, 99_950])), now: 100_100)
         snapshot.reachability = [1: .reachable, 2: .reachable, 3: .reachable]
         snapshot.topics = [topic()]
-        for id: BrokerID in [1, 2, 3] { snapshot.nodes[id] = observations(of: id) }
+        for id: BrokerID in [1, 2, 3] { snapshot.nodes[id] = healthData(of: id) }
         change(&snapshot)
         return snapshot
     }
@@ -89,7 +89,7 @@ struct DoctorTests {
     ) throws {
         let summary = try #require(SetAsideSummary(line: line[...]))
         let snapshot = Self.snapshot {
-            $0.nodes[broker] = Self.observations(of: broker, setAside: [summary])
+            $0.nodes[broker] = Self.healthData(of: broker, setAside: [summary])
         }
         let sample = ProgressSample(time: 0)
         let findings = ExplanationChecks.partitionFindings(

@@ -125,8 +125,8 @@ struct ProbeRoundTests {
             failures: [2: Self.connectionError, 3: Self.connectionError],
             quorum: .failure(Self.noController))
         let found = HealthReport(
-            try #require(round.snapshot(failingFor: [:], now: 100_000)).observations
-        ).problems.filter { !$0.reportsMissingObservation }
+            try #require(round.snapshot(failingFor: [:], now: 100_000)).healthData
+        ).problems.filter { !$0.reportsMissingHealthData }
         #expect(found.map(\.check) == ["quorum-majority", "broker-down", "broker-down"])
         #expect(!found.contains { $0.remedy.contains("advertised.listeners") })
     }
@@ -154,7 +154,7 @@ struct ProbeRoundTests {
             $0.cluster = Self.cluster(fenced: [2])
             $0.quorum = .failure(Self.noController)
         }
-        var observed = snapshot.observations
+        var observed = snapshot.healthData
         observed.brokers[1].reachability = .down(reason: "refused")
         let evidence = HealthReport(observed).findings.filter { $0.isOf(.fencedBroker) }
             .map(\.evidence)
@@ -199,7 +199,7 @@ struct ProbeRoundTests {
             $0.topics = [DoctorTests.topic(isr: [1, 2], minInSync: 3)]
         }
         let report = DoctorReport(
-            findings: HealthReport(snapshot.observations).findings, examined: [])
+            findings: HealthReport(snapshot.healthData).findings, examined: [])
         #expect(report.lines[0].hasSuffix("[under-replicated]"))
         #expect(report.lines[3].hasSuffix("[below-min-isr]"))
     }
@@ -287,17 +287,17 @@ struct StatusReportTests {
     {
         let hold = try #require(SetAsideSummary(line: "unconfirmed\t0\t0\t"))
         let stray = try #require(SetAsideSummary(line: "committed\t2\t9\tt-0 (stray-log)"))
-        let pending = report { $0.nodes[1] = DoctorTests.observations(of: 1, setAside: [hold]) }
+        let pending = report { $0.nodes[1] = DoctorTests.healthData(of: 1, setAside: [hold]) }
         #expect(pending.health.verdict == .degraded)
         #expect(pending.health.problems.map(\.check) == ["recovery-unconfirmed"])
         let unserved = report {
-            $0.nodes[2] = DoctorTests.observations(of: 2, setAside: [stray, hold])
+            $0.nodes[2] = DoctorTests.healthData(of: 2, setAside: [stray, hold])
         }
         let evidence = try #require(unserved.health.problems.first?.evidence)
         #expect(evidence.hasSuffix("broker 2 has t-0 (stray-log) and 1 more"))
     }
 
-    @Test func `martlet status is unverified if a broker does not return its observations`() {
+    @Test func `martlet status is unverified if a broker does not return its health data`() {
         let unknown = report {
             $0.nodes[1] = .failed(reason: "timeout")
         }

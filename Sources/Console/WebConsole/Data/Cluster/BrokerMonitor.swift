@@ -5,7 +5,7 @@ internal import Platform
 internal import WireMessages
 
 /// The state of every unfenced broker, as the console observed it by sending a request (docs/design/health.md).
-struct BrokerObservations: Sendable {
+struct MonitoredBrokers: Sendable {
     enum State: String, Sendable {
         /// The broker responds and reports no problem.
         case up
@@ -64,45 +64,45 @@ actor BrokerMonitor {
     }
 
     /// Returns the state of the unfenced brokers of `topology`, and the age of its metadata.
-    func observe(_ topology: Topology) async -> BrokerObservations {
+    func observe(_ topology: Topology) async -> MonitoredBrokers {
         let responses = await probeBrokers(of: topology)
-        var observations = BrokerObservations()
+        var monitored = MonitoredBrokers()
         var reports: [BrokerHealthReport] = []
         for (id, response) in responses {
             switch response {
             case .failure(let error):
-                observations.states[id] =
+                monitored.states[id] =
                     error.hasCauseOtherThanTimeout ? .unreachable : .unverified
-                observations.problems[id] = "\(error)"
+                monitored.problems[id] = "\(error)"
             case .success(let cluster)
             where cluster.clusterID != topology.clusterID
                 || cluster.healthReport?.brokerID.rawValue ?? id != id:
-                observations.states[id] = .unreachable
-                observations.problems[id] =
+                monitored.states[id] = .unreachable
+                monitored.problems[id] =
                     "the broker's advertised address leads to another server"
             case .success(let cluster):
                 if let report = cluster.healthReport { reports.append(report) }
-                observations.problems[id] = cluster.healthReport?.problem
-                observations.states[id] = observations.problems[id] == nil ? .up : .notReady
+                monitored.problems[id] = cluster.healthReport?.problem
+                monitored.states[id] = monitored.problems[id] == nil ? .up : .notReady
             }
         }
-        observations.unusableLogCount = reports.reduce(0) { $0 + $1.unusableLogCount }
+        monitored.unusableLogCount = reports.reduce(0) { $0 + $1.unusableLogCount }
         let servers = reports.map { report in
-            var server = ServerObservation(address: "", clusterID: topology.clusterID)
+            var server = ServerHealthData(address: "", clusterID: topology.clusterID)
             server.metadata = (report.brokerID, report.metadataOffset, report.metadataDigest)
             return server
         }
-        observations.hasDivergedMetadata =
-            ClusterObservations.metadataDivergence(among: servers) != nil
+        monitored.hasDivergedMetadata =
+            ClusterHealthData.metadataDivergence(among: servers) != nil
         // The console reuses an unchanged topology, so take the metadata age from the latest health report of the
         // broker that supplied the topology.
         if let source = topology.source {
             let latest = reports.first { $0.brokerID == source.report.brokerID }
             let elapsed = latest == nil ? SystemClock.monotonic() - source.receivedAt : .zero
-            observations.metadataAge = (latest ?? source.report).metadataAge.map { $0 + elapsed }
-            observations.isMetadataStale = (latest ?? source.report).isMetadataStale
+            monitored.metadataAge = (latest ?? source.report).metadataAge.map { $0 + elapsed }
+            monitored.isMetadataStale = (latest ?? source.report).isMetadataStale
         }
-        return observations
+        return monitored
     }
 
     private func probeBrokers(of topology: Topology) async -> [(

@@ -174,7 +174,8 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
                 report("objectsAreImmutable: \(key) changed")
             }
         }
-        // A delayed request spreads a sweep over time, so that whole transactions can run during the sweep.
+        // A delayed request prolongs a reading of the high watermarks, so that whole transactions can run during the
+        // reading.
         let otherObserver = cluster.network.onRequestSent
         cluster.network.onRequestSent = { [unowned self] bytes, connection in
             otherObserver?(bytes, connection)

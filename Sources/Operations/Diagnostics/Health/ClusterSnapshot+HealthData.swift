@@ -3,23 +3,23 @@ package import Health
 internal import Model
 internal import WireMessages
 
-/// The conversion of the admin client's responses into `ClusterObservations`, which the health checks examine. The
+/// The conversion of the admin client's responses into `ClusterHealthData`, which the health checks examine. The
 /// conversion itself runs no checks.
 extension ClusterSnapshot {
-    package var observations: ClusterObservations {
-        var observed = ClusterObservations(clusterID: cluster.clusterID, now: now)
-        observed.brokers = cluster.nodes.map(observation)
+    package var healthData: ClusterHealthData {
+        var observed = ClusterHealthData(clusterID: cluster.clusterID, now: now)
+        observed.brokers = cluster.nodes.map(brokerHealthData)
         observed.quorum = quorumState
         observed.servers = views.map { view in
-            var server = ServerObservation(
+            var server = ServerHealthData(
                 address: view.address.description, clusterID: view.cluster.clusterID)
-            server.quorum = view.quorum?.observation
+            server.quorum = view.quorum?.healthData
             server.metadata = view.cluster.healthReport.map {
                 ($0.brokerID, $0.metadataOffset, $0.metadataDigest)
             }
             return server
         }
-        observed.topics = topics.map(observation)
+        observed.topics = topics.map(topicHealthData)
         (observed.hasAllTopics, observed.topicsFailure) = (hasAllTopics, topicsFailure?.probeReason)
         (observed.nodes, observed.maxTimestamps) = (nodes, maxTimestamps)
         return observed
@@ -27,7 +27,7 @@ extension ClusterSnapshot {
 
     private var quorumState: QuorumState {
         switch quorum {
-        case .success(let quorum): .described(quorum.observation)
+        case .success(let quorum): .described(quorum.healthData)
         case .failure(let error):
             cluster.lacksController(quorumError: error)
                 ? .noLeader : .unknown(reason: error.probeReason)
@@ -48,8 +48,8 @@ extension ClusterSnapshot {
             .compactMap(\.cluster.healthReport).first { $0.brokerID == broker }
     }
 
-    private func observation(of node: NodeDescription) -> BrokerObservation {
-        var broker = BrokerObservation(
+    private func brokerHealthData(of node: NodeDescription) -> BrokerHealthData {
+        var broker = BrokerHealthData(
             id: node.id, address: node.address.description, isFenced: node.isFenced)
         (broker.rack, broker.duplicateAddress) = (node.rack, node.duplicateAddress)
         broker.reachability = reachability[node.id] ?? fencedReachability[node.id] ?? .notProbed
@@ -66,10 +66,10 @@ extension ClusterSnapshot {
         return broker
     }
 
-    private func observation(of topic: Topic) -> TopicObservation {
+    private func topicHealthData(of topic: Topic) -> TopicHealthData {
         let name = topic.description.name
         let partitions = topic.description.partitions.map { state in
-            var partition = PartitionObservation(
+            var partition = PartitionHealthData(
                 name: TopicPartition(name, state.partition), leader: state.leader,
                 replicas: state.replicas, inSyncReplicas: state.inSyncReplicas)
             (partition.minInSync, partition.offlineReplicas) = (
@@ -80,20 +80,20 @@ extension ClusterSnapshot {
             partition.addingReplicas = addingReplicas[partition.name]?.sorted() ?? []
             return partition
         }
-        var observed = TopicObservation(name: name, partitions: partitions)
+        var observed = TopicHealthData(name: name, partitions: partitions)
         observed.allowsUncleanElection = topic.allowsUncleanElection
         return observed
     }
 }
 
 extension QuorumDescription {
-    package var observation: QuorumObservation {
-        func replica(_ replica: QuorumReplica) -> QuorumObservation.Replica {
-            QuorumObservation.Replica(
+    package var healthData: QuorumHealthData {
+        func replica(_ replica: QuorumReplica) -> QuorumHealthData.Replica {
+            QuorumHealthData.Replica(
                 id: replica.id, directoryID: replica.directoryID, logEnd: replica.logEndOffset,
                 lastFetch: replica.lastFetch, lastCaughtUp: replica.lastCaughtUp)
         }
-        return QuorumObservation(
+        return QuorumHealthData(
             leader: leaderID, epoch: leaderEpoch, highWatermark: highWatermark,
             voters: voters.map(replica), observers: observers.map(replica))
     }

@@ -3,7 +3,7 @@ package import Model
 /// The health data that a node reports about itself, such as the state of its disks and certificates. A broker returns
 /// the data in a Martlet-specific tagged field of DescribeLogDirs. A dedicated controller returns the data in the same
 /// tagged field of DescribeQuorum.
-package struct NodeObservations: Hashable, Sendable {
+package struct NodeHealthData: Hashable, Sendable {
     /// The tag of the field that requests a node's health data. The response carries the data as JSON under the same
     /// tag.
     package static let tag: UInt32 = 0x4d79
@@ -64,9 +64,9 @@ package struct NodeObservations: Hashable, Sendable {
     /// The stalled disk or the blocked event loop that keeps the node from working, or nil.
     package var stall: String?
     package var unreachablePeers: [UnreachablePeer] = []
-    /// The values of the configs in `BrokerObservation.replicaSettingNames`. Empty for a dedicated controller.
+    /// The values of the configs in `BrokerHealthData.replicaSettingNames`. Empty for a dedicated controller.
     package var replicaSettings: [String: Int] = [:]
-    package var directories: [DirectoryObservation] = []
+    package var directories: [DirectoryHealthData] = []
     /// The total size in bytes of the logs in all of the node's directories. The size is not kept per directory,
     /// because several directories can share a file system.
     package var logBytes: Int64 = 0
@@ -84,7 +84,7 @@ package struct NodeObservations: Hashable, Sendable {
     package var outdatedReplicas: [OutdatedReplica] = []
     package var setAside: [SetAsideSummary] = []
     package var tieredPartitions: [TieredPartitionStatus] = []
-    package var mirrors: [MirrorObservation] = []
+    package var mirrors: [MirrorHealthData] = []
     /// The topics that are read-only because a mirror is being switched over from this cluster to another cluster, and
     /// the switch has not completed.
     package var fencedTopics: [Identifier] = []
@@ -113,7 +113,7 @@ package struct UnreachablePeer: Hashable, Sendable {
 }
 
 /// A log directory or the metadata log directory of a node.
-package struct DirectoryObservation: Hashable, Sendable {
+package struct DirectoryHealthData: Hashable, Sendable {
     package enum State: String, Sendable {
         case online
         /// The directory rejects appends, because a write has run out of space.

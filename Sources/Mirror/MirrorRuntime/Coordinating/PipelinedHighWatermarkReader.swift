@@ -6,16 +6,16 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// The component that reads the source cluster's high watermarks and transaction states for one `OverlappingSweeps`. It
-/// sends the requests at fixed intervals without waiting for the responses, and measures the round-trip time to each
-/// source broker.
-final class OverlappingSweepReader {
+/// The component that reads the source cluster's high watermarks and transaction states and collects them in
+/// `PipelinedReadings`. It sends the requests at fixed intervals without waiting for the responses, and measures the
+/// round-trip time to each source broker.
+final class PipelinedHighWatermarkReader {
     private let partitions: [TopicPartition]
     private let topology: ClusterTopology
     private let coordinator: MirrorCoordinator
-    private var readings = OverlappingSweeps()
+    private var readings = PipelinedReadings()
     private var failure: BackupError?
-    private var completion: ((OverlappingSweeps, BackupError?) -> Void)?
+    private var completion: ((PipelinedReadings, BackupError?) -> Void)?
 
     init(
         of partitions: [TopicPartition], in topology: ClusterTopology,
@@ -28,7 +28,7 @@ final class OverlappingSweepReader {
 
     /// Sends all requests, and passes the responses to `then`. `then` also receives the first failure to read a
     /// partition.
-    func run(then: @escaping (OverlappingSweeps, BackupError?) -> Void) {
+    func run(then: @escaping (PipelinedReadings, BackupError?) -> Void) {
         completion = then
         send(readingAt: 0)
     }
@@ -43,12 +43,12 @@ final class OverlappingSweepReader {
             }
         } else {
             measureRoundTrips()
-            source.settledProducers(in: topology) { [self] in
-                record(.settledProducers($0), sent: sent)
+            source.producersWithoutPendingMarkers(in: topology) { [self] in
+                record(.producersWithoutPendingMarkers($0), sent: sent)
             }
         }
-        guard index + 1 < OverlappingSweeps.readingCount else { return }
-        loop.scheduleTimer(at: sent + OverlappingSweeps.spacing) { [self] in
+        guard index + 1 < PipelinedReadings.readingCount else { return }
+        loop.scheduleTimer(at: sent + PipelinedReadings.spacing) { [self] in
             send(readingAt: index + 1)
         }
     }
@@ -67,7 +67,7 @@ final class OverlappingSweepReader {
         }
     }
 
-    private func record(_ reading: OverlappingSweeps.Reading, sent: Instant) {
+    private func record(_ reading: PipelinedReadings.Reading, sent: Instant) {
         readArrivalTime { [self] received in
             readings.record(reading, sent: sent, received: received)
             if readings.isComplete { completion.take()?(readings, failure) }

@@ -1,12 +1,12 @@
 package import Model
 package import TextFormats
 
-extension NodeObservations {
+extension NodeHealthData {
     /// Parses a node's response. Returns nil if any part is malformed, because a partial result could hide a fault.
     package init?(_ json: JSONValue) {
         guard let id = json.integer("id").flatMap({ Int32(exactly: $0) }),
             let now = json.timestamp("time"), let summary = json["setAside"]?.string,
-            let directories = json.elements("directories", DirectoryObservation.init(_:)),
+            let directories = json.elements("directories", DirectoryHealthData.init(_:)),
             let certificates = json.elements("certificates", Certificate.init(_:)),
             let failing = json.elements("failingRequests", FailingRequests.init(_:)),
             let services = json.elements("failingServices", FailingService.init(_:)),
@@ -20,7 +20,7 @@ extension NodeObservations {
             let outdated = json["outdatedReplicas"] == nil
                 ? [] : json.elements("outdatedReplicas", OutdatedReplica.init(_:)),
             let mirrors = json["mirrors"] == nil
-                ? [] : json.elements("mirrors", MirrorObservation.init(_:))
+                ? [] : json.elements("mirrors", MirrorHealthData.init(_:))
         else { return nil }
         self.init(id: BrokerID(id), now: now)
         (self.directories, self.certificates) = (directories, certificates)
@@ -31,7 +31,7 @@ extension NodeObservations {
         isController = json["isController"]?.bool ?? false
         (stall, unreachablePeers) = (json["stall"]?.string, peers)
         uptime = json.duration("uptimeMs") ?? uptime
-        for name in BrokerObservation.replicaSettingNames {
+        for name in BrokerHealthData.replicaSettingNames {
             replicaSettings[name] = json["replicaSettings"]?.integer(name).map { Int(clamping: $0) }
         }
         advertisedAddressFailure = json["advertisedAddressFailure"]?.string
@@ -68,9 +68,9 @@ extension NodeObservations {
 extension NodeResponse {
     /// Parses the health data that node `id` has returned. The result is `failed` if the data is malformed or belongs
     /// to another node.
-    package init(observations json: JSONValue, of id: BrokerID) {
-        guard let node = NodeObservations(json), node.id == id else {
-            self = .failed(reason: "the response does not contain valid observations")
+    package init(healthData json: JSONValue, of id: BrokerID) {
+        guard let node = NodeHealthData(json), node.id == id else {
+            self = .failed(reason: "the response does not contain valid health data")
             return
         }
         self = .observed(node)
@@ -89,7 +89,7 @@ extension NodeResponse {
             } else if element["isUnsupported"]?.bool == true {
                 responses[id] = .unsupported
             } else {
-                responses[id] = NodeResponse(observations: element, of: id)
+                responses[id] = NodeResponse(healthData: element, of: id)
             }
         }
         return responses
@@ -105,7 +105,7 @@ extension NodeResponse {
     }
 }
 
-extension DirectoryObservation {
+extension DirectoryHealthData {
     fileprivate init?(_ json: JSONValue) {
         guard let path = json["path"]?.string,
             let state = State(rawValue: json["state"]?.string ?? "")
@@ -135,7 +135,7 @@ extension Capacity {
     }
 }
 
-extension NodeObservations.Certificate {
+extension NodeHealthData.Certificate {
     fileprivate init?(_ json: JSONValue) {
         guard let listener = json["listener"]?.string, let expiry = json.timestamp("expiresAt")
         else { return nil }
@@ -166,7 +166,7 @@ extension UnreachablePeer {
     }
 }
 
-extension NodeObservations.SlowReplica {
+extension NodeHealthData.SlowReplica {
     fileprivate init?(_ json: JSONValue) {
         guard let id = json.integer("broker").flatMap({ Int32(exactly: $0) }),
             let latency = json.duration("latencyMs"), let reference = json.duration("referenceMs")

@@ -1,6 +1,6 @@
 /// The methods that detect that a captured table's topic has lost records. A topic loses records when it is deleted or
 /// recreated, and through retention or a DeleteRecords request. The database's log shows none of these events.
-extension TableCheckLedger {
+extension TableCheckTracker {
     /// The properties of a topic that change when Kafka removes records other than by compaction.
     package struct TopicState: Sendable {
         let id: String
@@ -55,7 +55,7 @@ extension TableCheckLedger {
     /// - Parameter earlier: A copy of this value from before the topics were listed. This method skips a table whose
     ///   recorded topic has changed since then, because `states` may be outdated for that topic.
     package mutating func updateTopics(
-        to states: [String: TopicState], listedFor earlier: TableCheckLedger
+        to states: [String: TopicState], listedFor earlier: TableCheckTracker
     ) {
         let digests = states.sorted { $0.key < $1.key }.map { Self.digest(ofTopic: $0, state: $1) }
         let byName = Dictionary(digests.map { ($0.name, $0) }) { $1 }

@@ -10,7 +10,7 @@ internal import ServerCore
 
 /// The inputs of the health checks that can be read only on the metadata loop, such as the metadata image and the
 /// quorum's state. The metadata loop only copies the image, and another event loop examines the image's partitions.
-struct ControlPlaneObservations: Sendable {
+struct ControlPlaneHealthData: Sendable {
     let image: MetadataImage
     let quorum: QuorumState
     /// True if the node is the active controller, or a broker that is in contact with the active controller.
@@ -26,7 +26,7 @@ struct ControlPlaneObservations: Sendable {
             controlPlane.quorum.hasLastingOutage || raft.electionState.leader == nil
             || !hasCurrentMetadata && raft.hasFetchTimedOut(at: loop.now)
         if let description = raft.description(wallTime: loop.wallTime) {
-            quorum = .described(QuorumObservation(description))
+            quorum = .described(QuorumHealthData(description))
         } else if reachesNoLeader, !controlPlane.hasPeerWithController {
             // Report "no leader" under the same condition as the command-line tools: no reachable broker is in contact
             // with a controller.
@@ -37,7 +37,7 @@ struct ControlPlaneObservations: Sendable {
     }
 }
 
-extension QuorumObservation {
+extension QuorumHealthData {
     fileprivate init(_ quorum: QuorumDescription) {
         func replica(_ replica: QuorumDescription.Replica) -> Replica {
             Replica(
@@ -50,12 +50,12 @@ extension QuorumObservation {
     }
 }
 
-extension ClusterObservations {
+extension ClusterHealthData {
     /// Creates the input of the health checks from one node's own state and its copy of the cluster metadata.
     ///
     /// - Parameter includesMetadata: False to omit the other brokers and the topics, because the image may be stale.
     init(
-        of node: Node, _ own: NodeObservations, _ view: ControlPlaneObservations?,
+        of node: Node, _ own: NodeHealthData, _ view: ControlPlaneHealthData?,
         includesMetadata: Bool, at now: Instant
     ) {
         self.init(clusterID: node.clusterID, now: own.now)
@@ -68,7 +68,7 @@ extension ClusterObservations {
         for registration in view.image.allBrokers
         where includesMetadata || registration.id == own.id {
             let address = registration.endpoint(of: listener).map { "\($0.host):\($0.port)" }
-            var broker = BrokerObservation(
+            var broker = BrokerHealthData(
                 id: registration.id, address: address ?? "", isFenced: registration.isFenced)
             (broker.rack, broker.duplicateAddress) = (registration.rack, duplicates[broker.id])
             if broker.id == own.id {
@@ -85,7 +85,7 @@ extension ClusterObservations {
 
     /// Returns the topics of a metadata image, sorted by name.
     static func topics(in image: MetadataImage, _ settings: BrokerSettings)
-        -> [TopicObservation]
+        -> [TopicHealthData]
     {
         func dynamicConfig(_ name: String, of topic: Identifier) -> String? {
             image.canonicalConfig(name, of: ConfigResource(.topic, topic))
@@ -93,15 +93,15 @@ extension ClusterObservations {
         }
         let (minimum, unclean) = ("min.insync.replicas", "unclean.leader.election.enable")
         let defaults = (minimum: settings.int(minimum), unclean: settings.flag(unclean))
-        var topics: [TopicObservation] = []
+        var topics: [TopicHealthData] = []
         image.forEachTopic { topic in
             let minInSync =
                 dynamicConfig(minimum, of: topic.name).flatMap { Int($0) } ?? defaults.minimum
-            var observed = TopicObservation(name: topic.name, partitions: [])
+            var observed = TopicHealthData(name: topic.name, partitions: [])
             observed.allowsUncleanElection =
                 dynamicConfig(unclean, of: topic.name).map { $0 == "true" } ?? defaults.unclean
             topic.forEachPartition { number, state in
-                var partition = PartitionObservation(
+                var partition = PartitionHealthData(
                     name: TopicPartition(topic.name, number), leader: state.leader ?? .none,
                     replicas: state.replicas, inSyncReplicas: state.isr)
                 (partition.minInSync, partition.addingReplicas) = (minInSync, state.addingReplicas)

@@ -30,7 +30,7 @@ struct CapacityHistoryTests {
         }
     }
 
-    @Test func `an old measurement is not an observation`() {
+    @Test func `an old measurement is not reported as health data`() {
         var history = CapacityHistory()
         history.record(total: 10, free: 5, at: time(0))
         #expect(history.capacity(at: time(120))?.free == 5)

@@ -3,14 +3,14 @@ package import TextFormats
 
 /// The serialization of the tables' verification state in a source offset. The serialized state may omit any table,
 /// because a restarted task compares each omitted table with its topic again.
-extension TableCheckLedger {
-    /// The key under which the source offset stores the serialized `TableCheckLedger`.
+extension TableCheckTracker {
+    /// The key under which the source offset stores the serialized `TableCheckTracker`.
     package static let offsetKey = "verified_tables"
 
     private static let storedBytesMax = 16_384
     /// The approximate number of bytes that the JSON punctuation adds to each table's entry.
     private static let overheadBytes = 6
-    private static let restoredSuspicion =
+    private static let restoredIncident =
         "An event before the task's start may have changed rows without change events"
 
     /// Restores the tables' verification state from a source offset. Each table that is not verified must be compared
@@ -23,7 +23,7 @@ extension TableCheckLedger {
         isComplete = json["complete"]?.bool ?? false
         writerID = json["writer"]?.string.map(WriterID.init(text:))
         absentTables = json["absent"]?.array?.compactMap(\.string) ?? []
-        if json["lost"]?.bool == true { unlistedLoss = Self.restoredSuspicion }
+        if json["lost"]?.bool == true { unlistedLoss = Self.restoredIncident }
         let hasSameSettings = json["settings"]?.string == settingsDigest
         for member in json["tables"]?.members ?? [] {
             let parts = (member.value.string ?? "").split(
@@ -43,13 +43,13 @@ extension TableCheckLedger {
             }
             entry.checkedAt = Int64(parts[1]).map { min(max($0, 0), 1 << 60) }
             if flags.contains("s") {
-                entry.suspicion = Suspicion(
-                    event: Self.restoredSuspicion, hasLostEvents: flags.contains("l"))
+                entry.incident = Incident(
+                    event: Self.restoredIncident, hasLostEvents: flags.contains("l"))
             }
             entry.outcome = Int64(parts[2]).map { $0 > 0 ? .differs(rows: $0) : .equal }
             entries[member.name] = entry
-            let isSettled = entry.outcome == .equal && hasSameSettings
-            if flags.contains("p") || !isSettled { requestCheck(of: member.name, because: nil) }
+            let isVerified = entry.outcome == .equal && hasSameSettings
+            if flags.contains("p") || !isVerified { requestCheck(of: member.name, because: nil) }
         }
     }
 
@@ -61,7 +61,7 @@ extension TableCheckLedger {
     package func stored(settingsDigest: String) -> String {
         // Store the tables that have a warning first, because the size limit may cut off the list, and a restarted task
         // cannot detect the cause of such a warning again.
-        let ordered = entries.map { ($1.suspicion == nil && $1.differingRows == nil ? 1 : 0, $0) }
+        let ordered = entries.map { ($1.incident == nil && $1.differingRows == nil ? 1 : 0, $0) }
             .sorted { $0 < $1 }
         var (members, bytes) = ([JSONValue.Member](), 0)
         for (_, name) in ordered {
@@ -97,17 +97,17 @@ extension TableCheckLedger {
         }
         // An empty settings digest never equals the digest of a task's settings, so the task compares all verified
         // tables with their topics again.
-        let ledger = TableCheckLedger(stored: json, settingsDigest: "")
+        let tracker = TableCheckTracker(stored: json, settingsDigest: "")
         var result = offset
-        result[offsetKey] = .string(ledger.stored(settingsDigest: ""))
+        result[offsetKey] = .string(tracker.stored(settingsDigest: ""))
         return result
     }
 
     /// Returns the serialized entry of one table. The flags are `p` (a comparison with the topic is pending), `s` (an
     /// incident may have changed rows without change events) and `l` (change events may have been lost).
     private static func storedText(of entry: Entry) -> String {
-        var flags = (entry.request == nil ? "" : "p") + (entry.suspicion == nil ? "" : "s")
-        if entry.suspicion?.hasLostEvents == true { flags += "l" }
+        var flags = (entry.request == nil ? "" : "p") + (entry.incident == nil ? "" : "s")
+        if entry.incident?.hasLostEvents == true { flags += "l" }
         let rows = entry.outcome == .equal ? "0" : entry.differingRows.map { String($0) } ?? ""
         let time = entry.checkedAt.map { String($0) } ?? ""
         var topic = entry.topic.map { ".\($0.name).\($0.id)" } ?? ""

@@ -3,17 +3,17 @@ package import Model
 /// The input of one attempt to find a `ConsistentCut`: consecutive readings of all high watermarks, and the producers
 /// for which no transaction marker was being written between these readings. The backup and the mirror both use this
 /// type.
-package struct SweepHistory {
+package struct HighWatermarkReadings {
     /// The number of times that the high watermarks are read before each search for a `ConsistentCut`.
-    package static let sweepsPerSearch = 3
+    package static let readingsPerSearch = 3
     /// The number of readings of the high watermarks after which an attempt to find a `ConsistentCut` is abandoned.
-    package static let sweepsMax = 36
+    package static let readingsMax = 36
 
     /// The high watermarks that have been read for each partition, oldest first.
     private var highWatermarks: [TopicPartition: [Offset]] = [:]
     /// For each interval between two readings of the high watermarks, the producers for which no transaction marker was
     /// being written.
-    private var settled: [Set<ProducerID>] = []
+    private var producersWithoutPendingMarkers: [Set<ProducerID>] = []
 
     package init() {}
 
@@ -33,7 +33,9 @@ package struct SweepHistory {
 
     /// Records the producers for which no transaction marker was being written between the last reading of the high
     /// watermarks and the next reading.
-    package mutating func record(settled producers: Set<ProducerID>) { settled.append(producers) }
+    package mutating func record(producersWithoutPendingMarkers producers: Set<ProducerID>) {
+        producersWithoutPendingMarkers.append(producers)
+    }
 
     package func lastHighWatermark(of partition: TopicPartition) -> Offset? {
         highWatermarks[partition]?.last
@@ -41,13 +43,15 @@ package struct SweepHistory {
 
     /// Computes an end offset for each log, so that each transaction is either complete or absent. Each log must have
     /// been copied up to its last recorded high watermark.
-    package func cut(through logs: [(partition: TopicPartition, runs: [TransactionRun])])
+    package func cut(through logs: [(partition: TopicPartition, transactions: [TransactionPart])])
         throws(ConsistentCut.Undecided) -> ConsistentCut
     {
-        let swept = logs.map { partition, runs in
+        let inputs = logs.map { partition, transactions in
             ConsistentCut.Log(
-                partition: partition, highWatermarks: highWatermarks[partition] ?? [], runs: runs)
+                partition: partition, highWatermarks: highWatermarks[partition] ?? [],
+                transactions: transactions)
         }
-        return try ConsistentCut(of: swept, settled: settled)
+        return try ConsistentCut(
+            of: inputs, producersWithoutPendingMarkers: producersWithoutPendingMarkers)
     }
 }

@@ -5,7 +5,7 @@ internal import Bytes
 ///
 /// Each request for a check has a sequence number. Only a comparison that began after the latest request can satisfy
 /// that request, because an earlier comparison may have read the table before the change that caused the request.
-package struct TableCheckLedger: Sendable {
+package struct TableCheckTracker: Sendable {
     /// The result of one comparison of a table with its topic.
     package enum Outcome: Equatable, Sendable {
         case equal
@@ -19,12 +19,12 @@ package struct TableCheckLedger: Sendable {
 
     /// A token that records when the comparison of a table with its topic began. The token holds the sequence number of
     /// the latest request for a comparison at that time. The comparison satisfies only the requests up to that number.
-    package struct Ticket: Equatable, Sendable {
+    package struct ComparisonToken: Equatable, Sendable {
         fileprivate let sequence: Int
 
-        /// The ticket for a provisional result of a comparison. Such a result appears in the status, but the pending
+        /// The token for a provisional result of a comparison. Such a result appears in the status, but the pending
         /// request for a comparison remains.
-        package static let intermediate = Ticket(sequence: -1)
+        package static let intermediate = ComparisonToken(sequence: -1)
     }
 
     /// The texts that summarize a captured table's definition and how the database logs the table's changes. If any
@@ -54,7 +54,7 @@ package struct TableCheckLedger: Sendable {
     }
 
     /// An incident after which a consumer's copy of a table may be wrong.
-    struct Suspicion: Sendable {
+    struct Incident: Sendable {
         /// A sentence without a final period that describes the incident.
         let event: String
         /// True if consumers may have missed change events. Comparing the table with its topic cannot show which events
@@ -65,7 +65,7 @@ package struct TableCheckLedger: Sendable {
 
     struct Entry: Sendable {
         /// The digest of `Fingerprint.definition`.
-        var fingerprint = TableCheckLedger.digest(of: "")
+        var fingerprint = TableCheckTracker.digest(of: "")
         /// The digest of `Fingerprint.logging`, or nil if the connector has not yet reported a fingerprint for the
         /// table.
         var logging: String?
@@ -76,7 +76,7 @@ package struct TableCheckLedger: Sendable {
         var outcome: Outcome?
         var checkedAt: Int64?
         /// The incident, such as DDL, that may have changed rows without change events since the table was verified.
-        var suspicion: Suspicion?
+        var incident: Incident?
         var request: Request?
         /// The number of consecutive failed comparisons.
         var failures = 0
@@ -184,16 +184,16 @@ package struct TableCheckLedger: Sendable {
         of table: String, because event: String?, isRecurring: Bool = false
     ) {
         var entry = entries[table] ?? Entry()
-        if entry.request == nil || (entry.suspicion == nil && event != nil) { version += 1 }
+        if entry.request == nil || (entry.incident == nil && event != nil) { version += 1 }
         sequence += 1
         let notBefore = isRecurring ? entry.request?.notBefore ?? entry.backoffEnd : 0
         entry.request = Request(sequence: sequence, notBefore: notBefore, isRecurring: isRecurring)
-        entry.suspicion = entry.suspicion ?? event.map { Suspicion(event: $0) }
+        entry.incident = entry.incident ?? event.map { Incident(event: $0) }
         entries[table] = entry
     }
 
     /// Records that consumers may have missed change events, and requests a comparison of the table with its topic. The
-    /// resulting warning remains until `acceptSuspicions` is called, even if the comparison finds no difference.
+    /// resulting warning remains until `acceptIncidents` is called, even if the comparison finds no difference.
     ///
     /// - Parameter table: The affected table, or nil if any table may be affected.
     package mutating func recordLostEvents(
@@ -206,13 +206,13 @@ package struct TableCheckLedger: Sendable {
         for name in table.map({ [$0] }) ?? tables {
             requestCheck(of: name, because: event, isRecurring: isRecurring)
             guard !hasLostEvents(in: name) else { continue }
-            entries[name]?.suspicion = Suspicion(event: event, hasLostEvents: true)
+            entries[name]?.incident = Incident(event: event, hasLostEvents: true)
             version += 1
         }
     }
 
     package func hasLostEvents(in table: String) -> Bool {
-        entries[table]?.suspicion?.hasLostEvents == true
+        entries[table]?.incident?.hasLostEvents == true
     }
 
     /// Requests a comparison of a table with its topic, because a change event lacks the real value of a column. Does
@@ -232,8 +232,8 @@ package struct TableCheckLedger: Sendable {
 
     /// Clears the recorded events that may have changed rows without change events. The task calls this method when
     /// the user has accepted that some tables cannot be verified.
-    package mutating func acceptSuspicions() {
-        for name in tables { entries[name]?.suspicion = nil }
+    package mutating func acceptIncidents() {
+        for name in tables { entries[name]?.incident = nil }
         unlistedLoss = nil
         version += 1
     }
@@ -254,17 +254,18 @@ package struct TableCheckLedger: Sendable {
 
     /// The token that a comparison takes when it begins and later passes to `record`. The token identifies the requests
     /// that the comparison satisfies.
-    package var ticket: Ticket { Ticket(sequence: sequence) }
+    package var token: ComparisonToken { ComparisonToken(sequence: sequence) }
 
     /// Records the outcome of comparing a table with its topic.
     ///
     /// - Parameter readingTime: The time in milliseconds that the comparison's reads take at the configured rate. The
     ///   backoff before the next comparison grows with this time.
     package mutating func record(
-        _ outcome: Outcome, of table: String, ticket: Ticket, now: Int64, readingTime: Int64 = 0
+        _ outcome: Outcome, of table: String, token: ComparisonToken, now: Int64,
+        readingTime: Int64 = 0
     ) {
         guard var entry = entries[table] else { return }
-        let isSatisfied = (entry.request?.sequence ?? 0) <= ticket.sequence
+        let isSatisfied = (entry.request?.sequence ?? 0) <= token.sequence
         entry.backoffEnd = now + max(Self.retryDelayMin, readingTime * Self.backoffFactor)
         if case .failed = outcome {
             let delay = min(Self.retryDelayMin << min(entry.failures, 20), Self.retryDelayMax)
@@ -274,13 +275,13 @@ package struct TableCheckLedger: Sendable {
             if entry.request != nil, entry.differingRows == nil { entry.outcome = outcome }
         } else {
             // Retention can hide a difference, so only a conclusive comparison clears the warning about a difference.
-            if entry.differingRows != nil, case .unverifiable = outcome, entry.suspicion == nil {
-                entry.suspicion = Suspicion(event: "An earlier check has found differences")
+            if entry.differingRows != nil, case .unverifiable = outcome, entry.incident == nil {
+                entry.incident = Incident(event: "An earlier check has found differences")
             }
             (entry.outcome, entry.checkedAt) = (outcome, now)
-            if ticket != .intermediate { entry.failures = 0 }
+            if token != .intermediate { entry.failures = 0 }
             if isSatisfied { entry.request = nil }
-            if isSatisfied, outcome == .equal, !hasLostEvents(in: table) { entry.suspicion = nil }
+            if isSatisfied, outcome == .equal, !hasLostEvents(in: table) { entry.incident = nil }
             if entry.request?.isRecurring == true { entry.request?.notBefore = entry.backoffEnd }
         }
         entries[table] = entry
@@ -293,7 +294,7 @@ package struct TableCheckLedger: Sendable {
     }
 }
 
-extension TableCheckLedger.Entry {
+extension TableCheckTracker.Entry {
     /// The number of rows that differed from the topic in the last comparison, or nil if that comparison found no
     /// difference.
     var differingRows: Int64? { if case .differs(let rows, _) = outcome { rows } else { nil } }

@@ -2,7 +2,7 @@ package import Model
 
 /// The result of describing the metadata quorum.
 package enum QuorumState: Sendable {
-    case described(QuorumObservation)
+    case described(QuorumHealthData)
     /// The responding nodes report that they know no active controller. A timeout alone never causes this state.
     case noLeader
     /// The quorum could not be described for another reason, such as a missing ACL or a timeout.
@@ -19,14 +19,14 @@ package enum QuorumState: Sendable {
     }
 
     /// The leader's view of the quorum, even if that leader has lost its majority.
-    package var described: QuorumObservation? {
+    package var described: QuorumHealthData? {
         guard case .described(let quorum) = self else { return nil }
         return quorum
     }
 }
 
 /// The metadata quorum as its leader sees it. All times come from the leader's clock.
-package struct QuorumObservation: Sendable {
+package struct QuorumHealthData: Sendable {
     /// A voter or an observer. Two replicas with the same node ID and different directory IDs are different replicas.
     package struct Replica: Sendable {
         package let id: BrokerID

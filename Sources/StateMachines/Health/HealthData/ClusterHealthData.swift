@@ -2,7 +2,7 @@ package import Model
 
 /// The result of requesting the health data that a node reports about itself.
 package enum NodeResponse: Sendable {
-    case observed(NodeObservations)
+    case observed(NodeHealthData)
     case failed(reason: String)
     /// No health data is available. Either the controller runs Apache Kafka, or the cluster has no Martlet broker that
     /// could relay the request to the controller.
@@ -13,7 +13,7 @@ package enum NodeResponse: Sendable {
 ///
 /// The state is collected by a command-line tool, the web console, the simulator, or a node that computes its own
 /// metrics.
-package struct ClusterObservations: Sendable {
+package struct ClusterHealthData: Sendable {
     package var clusterID: String
     /// The wall-clock time of the process that has collected this state.
     package var now: Timestamp
@@ -22,11 +22,11 @@ package struct ClusterObservations: Sendable {
     /// is the quorum leader, which reports on the voters.
     package var observingNode: BrokerID?
     /// The registered brokers, sorted by ID.
-    package var brokers: [BrokerObservation] = []
+    package var brokers: [BrokerHealthData] = []
     package var quorum = QuorumState.unknown(reason: "the quorum was not described")
     /// The responses of each server. The health checks compare these responses with each other.
-    package var servers: [ServerObservation] = []
-    package var topics: [TopicObservation] = []
+    package var servers: [ServerHealthData] = []
+    package var topics: [TopicHealthData] = []
     /// False if `topics` contains only the topics that a command has selected.
     package var hasAllTopics = true
     /// The error that prevented listing or describing the topics.
@@ -43,17 +43,17 @@ package struct ClusterObservations: Sendable {
     }
 
     /// The partitions of all topics.
-    package var partitions: [PartitionObservation] { topics.flatMap(\.partitions) }
+    package var partitions: [PartitionHealthData] { topics.flatMap(\.partitions) }
 
     /// The health data of the nodes that have responded, sorted by node ID.
-    package var observedNodes: [NodeObservations] {
+    package var observedNodes: [NodeHealthData] {
         nodes.sorted { $0.key < $1.key }.compactMap { _, response in
             guard case .observed(let node) = response else { return nil }
             return node
         }
     }
 
-    package func broker(_ id: BrokerID) -> BrokerObservation? { brokers.first { $0.id == id } }
+    package func broker(_ id: BrokerID) -> BrokerHealthData? { brokers.first { $0.id == id } }
 
     /// The dedicated controllers that a broker could not query, with the reasons, sorted by node ID.
     var failedControllers: [(id: BrokerID, reason: String)] {
@@ -79,7 +79,7 @@ package struct ClusterObservations: Sendable {
 }
 
 /// A registered broker, as the metadata and the broker's own responses describe it.
-package struct BrokerObservation: Sendable {
+package struct BrokerHealthData: Sendable {
     /// The names of the broker configs whose value is a number of replicas.
     package static let replicaSettingNames = [
         "default.replication.factor", "offsets.topic.replication.factor",
@@ -127,11 +127,11 @@ package enum Reachability: Hashable, Sendable {
 }
 
 /// One server's view of the cluster.
-package struct ServerObservation: Sendable {
+package struct ServerHealthData: Sendable {
     package let address: String
     package let clusterID: String
     /// The quorum as described through this server, or nil if the request failed.
-    package var quorum: QuorumObservation?
+    package var quorum: QuorumHealthData?
     /// The server's ID, the last metadata offset that it has applied, and a hash of its metadata at that offset.
     package var metadata: (node: BrokerID, offset: Offset, digest: UInt64)?
 
@@ -140,17 +140,17 @@ package struct ServerObservation: Sendable {
     }
 }
 
-package struct TopicObservation: Sendable {
+package struct TopicHealthData: Sendable {
     package let name: Identifier
-    package var partitions: [PartitionObservation]
+    package var partitions: [PartitionHealthData]
     package var allowsUncleanElection = false
 
-    package init(name: Identifier, partitions: [PartitionObservation]) {
+    package init(name: Identifier, partitions: [PartitionHealthData]) {
         (self.name, self.partitions) = (name, partitions)
     }
 }
 
-package struct PartitionObservation: Sendable {
+package struct PartitionHealthData: Sendable {
     package let name: TopicPartition
     /// The leader, or `.none`.
     package var leader: BrokerID

@@ -1,21 +1,21 @@
 package import Model
 
-/// The responses to overlapping requests for the source cluster's high watermarks and transaction states, and the rule
+/// The responses to pipelined requests for the source cluster's high watermarks and transaction states, and the rule
 /// that determines their order of execution (decision 0503).
 ///
-/// A *sweep* reads all high watermarks of the source. Between two sweeps, a further reading lists the producers for
-/// which no transaction marker is being written. A failover cut needs readings that the source has executed one after
-/// the other. If the coordinator waits for each response, two sweeps are two round trips apart, which is too coarse for
-/// a producer that commits often with transaction version 1. The coordinator therefore starts a reading every
-/// `spacing`. It then keeps only the readings whose order is proven by the times of their requests and responses.
+/// A *reading* lists either all high watermarks of the source, or the producers for which no transaction marker is
+/// being written. A failover cut needs readings that the source has executed one after the other. If the coordinator
+/// waits for each response, two readings of the high watermarks are two round trips apart, which is too coarse for a
+/// producer that commits often with transaction version 1. The coordinator therefore starts a reading every `spacing`.
+/// It then keeps only the readings whose order is proven by the times of their requests and responses.
 ///
 /// A request needs some time to reach a broker, and a response needs some time to return. The rule assumes that the
 /// sum of both times is never more than `margin` below the shortest round trip that was recently measured to any
 /// broker.
-package struct OverlappingSweeps {
+package struct PipelinedReadings {
     package enum Reading {
         case highWatermarks([TopicPartition: Offset])
-        case settledProducers(Set<ProducerID>)
+        case producersWithoutPendingMarkers(Set<ProducerID>)
     }
 
     /// The most recent round-trip times to the source cluster's brokers.
@@ -44,7 +44,7 @@ package struct OverlappingSweeps {
     /// and the producers' transaction states. The first and the last reading are of the high watermarks.
     package static let readingCount = 9
     package static let spacing = Duration.milliseconds(25)
-    /// The minimum round-trip time at which overlapping the requests is useful. On a faster link, requests that wait
+    /// The minimum round-trip time at which pipelining the requests is useful. On a faster link, requests that wait
     /// for the previous response are already close enough together.
     package static let roundTripMin = Duration.milliseconds(30)
     private static let margin = Duration.milliseconds(10)
@@ -59,8 +59,8 @@ package struct OverlappingSweeps {
         steps.append(Step(reading: reading, sent: sent, received: received))
     }
 
-    /// Returns true if the order that `orderedSweeps` returns may rely on the assumed minimum network delay. The order
-    /// needs no assumption if each response has arrived before the next request was sent.
+    /// Returns true if the order that `orderedReadings` returns may rely on the assumed minimum network delay. The
+    /// order needs no assumption if each response has arrived before the next request was sent.
     package func assumesLinkDelay(shortestRoundTrip: Duration) -> Bool {
         let sorted = steps.sorted { $0.sent < $1.sent }
         return shortestRoundTrip > Self.margin
@@ -68,29 +68,37 @@ package struct OverlappingSweeps {
     }
 
     /// Returns the readings of the high watermarks that the source cluster has provably executed one after the other.
-    /// `settled` has the producers for which no transaction marker was being written, according to a request between
-    /// the previous returned reading and this reading.
-    package func orderedSweeps(shortestRoundTrip: Duration)
-        -> [(highWatermarks: [TopicPartition: Offset], settled: Set<ProducerID>)]
+    /// Each element also has the producers for which no transaction marker was being written between the previous
+    /// element's reading and its own reading.
+    package func orderedReadings(shortestRoundTrip: Duration)
+        -> [(
+            highWatermarks: [TopicPartition: Offset],
+            producersWithoutPendingMarkers: Set<ProducerID>
+        )]
     {
         let travelTime = max(shortestRoundTrip - Self.margin, .zero)
         func precedes(_ first: Step, _ second: Step) -> Bool {
             first.sent < second.sent && first.received - second.sent <= travelTime
         }
-        var result: [(highWatermarks: [TopicPartition: Offset], settled: Set<ProducerID>)] = []
+        var result:
+            [(
+                highWatermarks: [TopicPartition: Offset],
+                producersWithoutPendingMarkers: Set<ProducerID>
+            )] = []
         var previous: Step?
         for step in steps.sorted(by: { $0.sent < $1.sent }) {
             guard case .highWatermarks(let ends) = step.reading,
                 previous.map({ precedes($0, step) }) ?? true
             else { continue }
-            var settled: Set<ProducerID> = []
+            var producersWithoutPendingMarkers: Set<ProducerID> = []
             for listing in steps {
-                guard case .settledProducers(let producers) = listing.reading, let previous,
+                guard case .producersWithoutPendingMarkers(let producers) = listing.reading,
+                    let previous,
                     precedes(previous, listing), precedes(listing, step)
                 else { continue }
-                settled.formUnion(producers)
+                producersWithoutPendingMarkers.formUnion(producers)
             }
-            result.append((ends, settled))
+            result.append((ends, producersWithoutPendingMarkers))
             previous = step
         }
         return result

@@ -1,7 +1,7 @@
 package import Model
 
-/// The observations that the production checklist needs in addition to the `ClusterObservations`.
-package struct ProductionObservations: Sendable {
+/// The data that the production checklist needs in addition to the `ClusterHealthData`.
+package struct ProductionChecklistData: Sendable {
     /// The result of requesting a broker's configs.
     package enum BrokerConfigs: Sendable {
         /// The configs that have a value, by name.

@@ -9,19 +9,19 @@ internal import WireMessages
 extension Admin {
     /// Requests the health data that a broker reports about itself. For a broker that runs Apache Kafka, the result
     /// contains only the log directories.
-    package func observeNode(_ id: BrokerID) async throws(ClientError) -> NodeObservations {
-        let query = LogDirsQuery(tag: NodeObservations.tag, subjects: [])
+    package func observeNode(_ id: BrokerID) async throws(ClientError) -> NodeHealthData {
+        let query = LogDirsQuery(tag: NodeHealthData.tag, subjects: [])
         // A new leader of a tiered partition starts to load the remote log metadata when it receives the first request,
         // so repeat the query until the metadata is loaded.
         let json = try await query.send(to: .node(id), using: self) { json in
-            NodeObservations(json)?.tieredPartitions.contains(where: \.isLoading) != true
+            NodeHealthData(json)?.tieredPartitions.contains(where: \.isLoading) != true
         }
         guard let json else { return try await observeKafkaBroker(id) }
-        guard let node = NodeObservations(json), node.id == id else {
+        guard let node = NodeHealthData(json), node.id == id else {
             throw .rejected(
                 .unknownServerError,
                 message:
-                    "The response does not contain valid observations of broker \(id.rawValue).")
+                    "The response does not contain valid health data of broker \(id.rawValue).")
         }
         return node
     }
@@ -34,16 +34,16 @@ extension Admin {
         -> [BrokerID: NodeResponse]?
     {
         let query = LogDirsQuery(
-            tag: NodeObservations.controllersTag, subjects: ids.map { String($0.rawValue) })
+            tag: NodeHealthData.controllersTag, subjects: ids.map { String($0.rawValue) })
         let json = try await query.send(to: .node(broker), using: self) { _ in true }
         return json.map { NodeResponse.relayed(in: $0) }
     }
 
-    private func observeKafkaBroker(_ id: BrokerID) async throws(ClientError) -> NodeObservations {
-        var node = NodeObservations(id: id, now: await wallTime())
+    private func observeKafkaBroker(_ id: BrokerID) async throws(ClientError) -> NodeHealthData {
+        var node = NodeHealthData(id: id, now: await wallTime())
         node.isKafka = true
         node.directories = try await describeLogDirectories(of: id, topics: []).map { directory in
-            var observed = DirectoryObservation(
+            var observed = DirectoryHealthData(
                 path: directory.path, state: directory.error == .none ? .online : .offline)
             if let total = directory.totalBytes, let free = directory.usableBytes {
                 observed.bytes = Capacity(total: total, free: free)

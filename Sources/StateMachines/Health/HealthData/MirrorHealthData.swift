@@ -8,7 +8,7 @@ package import TextFormats
 ///
 /// A *cut* is a transactionally consistent set of offsets, to which a failover truncates the mirrored partitions
 /// (decision 0380).
-package struct MirrorObservation: Hashable, Sendable {
+package struct MirrorHealthData: Hashable, Sendable {
     /// The progress of one mirrored topic. An optional property is nil if its value is unknown, or if the topic has
     /// failed over.
     package struct Topic: Hashable, Sendable {
@@ -62,7 +62,7 @@ package struct MirrorObservation: Hashable, Sendable {
     package var cutAge: Duration? { activeTopics.compactMap(\.cutAge).max() }
 }
 
-extension MirrorObservation.Progress {
+extension MirrorHealthData.Progress {
     /// Summarizes the description that `martlet cluster-mirrors --describe` prints.
     package init(_ mirror: ClusterMirrorResult.Mirror, sourceFailure: String?) {
         self.init(bootstrapServers: mirror.bootstrapServers)
@@ -71,7 +71,7 @@ extension MirrorObservation.Progress {
     }
 }
 
-extension MirrorObservation.Topic {
+extension MirrorHealthData.Topic {
     fileprivate init(_ topic: ClusterMirrorResult.Topic, isSourceReachable: Bool) {
         self.init(
             name: topic.name, phase: topic.phase,
@@ -102,9 +102,9 @@ extension [Int64?] {
     }
 }
 
-extension ClusterObservations {
+extension ClusterHealthData {
     /// The observed brokers that are neither fenced nor isolated. The other brokers have stale metadata.
-    var nodesWithCurrentMetadata: [NodeObservations] {
+    var nodesWithCurrentMetadata: [NodeHealthData] {
         observedNodes.filter { node in
             broker(node.id).map { !$0.isFenced && !$0.isIsolated } ?? false
         }
@@ -115,7 +115,7 @@ extension ClusterObservations {
     ///
     /// If a node has collected this state for its own metrics, the list omits the mirrors that other brokers
     /// coordinate. The metrics of those brokers cover these mirrors.
-    package var mirrors: [MirrorObservation] {
+    package var mirrors: [MirrorHealthData] {
         let observed = nodesWithCurrentMetadata.flatMap(\.mirrors).filter {
             observingNode == nil || $0.coordinator == observingNode
         }
@@ -126,7 +126,7 @@ extension ClusterObservations {
 
 // MARK: - JSON
 
-extension MirrorObservation {
+extension MirrorHealthData {
     /// Parses the state of a mirror from a node's health data. Returns nil if any part is malformed.
     init?(_ json: JSONValue) {
         guard let name = json["name"]?.string,
@@ -157,7 +157,7 @@ extension MirrorObservation {
     }
 }
 
-extension MirrorObservation.Topic {
+extension MirrorHealthData.Topic {
     /// The largest partition count that the parser accepts from a node. The limit bounds the lists of partitions in the
     /// findings.
     private static let partitionCountMax: Int64 = 1_000_000
