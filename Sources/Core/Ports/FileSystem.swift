@@ -195,12 +195,14 @@ public protocol Flusher: AnyObject, Sendable {
     /// in order, after all previously requested syncs.
     func perform(_ work: @escaping @Sendable () -> Void)
 
-    /// The start time of the oldest running fsync, or of the other work that the queued fsyncs wait for. Each fsync
-    /// that this work completes restarts the time. Nil if no fsync is pending. Thread-safe.
+    /// The time since which pending fsyncs have made no progress, or nil if no fsync is pending. This is the start of
+    /// the oldest running fsync, or of the other work that blocks the queued fsyncs. If that work completes an fsync of
+    /// its own, the time restarts. Thread-safe.
     var busySince: Instant? { get }
 
-    /// Changes the number of dirty files that the journal protects and that a later round will sync. The flusher avoids
-    /// syncing the whole file system while there are many such files. Thread-safe.
+    /// Adds `count`, which may be negative, to the number of unsynced files whose data is already durable in the
+    /// journal. A background flush syncs these files later. While there are many such files, the flusher avoids syncing
+    /// the whole file system. Thread-safe.
     func addDeferredFiles(_ count: Int)
 }
 

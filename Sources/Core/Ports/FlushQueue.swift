@@ -41,11 +41,11 @@ public struct FlushQueue: Sendable {
 
     public init() {}
 
-    /// The earliest time since which a batch has been syncing without completing an fsync.
+    /// The earliest `lastProgress` among the batches that are syncing, or nil if no batch is syncing.
     public var busySince: Instant? { running.filter(\.isSyncing).map(\.lastProgress).min() }
 
-    /// The time since which pending syncs have waited for a batch that has completed no fsync, or nil if no sync is
-    /// pending. The batch may be syncing or running other blocking work.
+    /// The time since which pending syncs have waited for a running batch that makes no progress, or nil if no sync is
+    /// pending. That batch may be syncing or running other blocking work.
     public var blockedSince: Instant? {
         busySince ?? (requests.isEmpty ? nil : running.first?.lastProgress)
     }

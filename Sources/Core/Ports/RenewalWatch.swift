@@ -1,5 +1,5 @@
-/// The state machine that decides when renewed files are loaded. The key stores and trust stores of TLS contexts and
-/// the secret files of a node all follow its rules.
+/// The state machine that decides when changed credential files are loaded again. The key stores and trust stores of
+/// TLS contexts and the secret files of a node all follow its rules.
 ///
 /// The owner reads the files every `checkInterval`. Changed files are loaded when they have stayed the same for two
 /// checks. The delay skips a file that is half written, and a new key whose certificate has not been written yet.
@@ -7,7 +7,7 @@ public struct RenewalWatch: Sendable {
     /// The time between two checks of the files.
     public static let checkInterval = Duration.seconds(2)
     /// The number of checks after which rejected files are loaded again. A certificate can become valid in the
-    /// meantime, and otherwise the repeated rejection keeps the finding of the health model.
+    /// meantime. If the files are still invalid, the repeated rejection keeps the problem in the node's health report.
     private static let checksPerRejection = 10
 
     /// The hash of the contents at the last check, or nil if the files could not be read.

@@ -5,7 +5,7 @@ public import Model
 public struct JournalEntry: Hashable, Sendable {
     /// The identity of the log that an entry belongs to.
     public struct Source: Hashable, Sendable {
-        /// The ID in the log's manifest. It identifies the log's directory under any name.
+        /// The ID in the log's manifest file. The ID identifies the log even after its directory was renamed.
         public var logID: UUID
         /// The number of the log's truncations. A truncation cancels all entries of earlier generations.
         public var generation: Int64
@@ -80,7 +80,7 @@ public struct JournalEntry: Hashable, Sendable {
         let index: Int32 = try reader.integer()
         let nameLength: UInt16 = try reader.integer()
         let topic = try reader.string(Int(nameLength))
-        // Replay builds paths from the partition's name.
+        // Reject names that are unsafe in a path, because replay builds file paths from the partition's name.
         guard index >= 0, !topic.isEmpty, !topic.utf8.contains(UInt8(ascii: "/")) else {
             throw .invalidValue("partition")
         }

@@ -1,6 +1,6 @@
 public import Bytes
 
-/// The format of a group, which holds the entries of one sync.
+/// The format of a *group*: the journal entries that are written and synced together.
 ///
 ///     checksum: UInt32 | position: Int64 | size of the entries: UInt32 | entries
 ///
@@ -9,10 +9,11 @@ public import Bytes
 /// pass over the ring has a lower position, and a group of an earlier process has another salt.
 public enum JournalGroup {
     static let headerSize = 16
-    /// The largest size of a group in bytes.
+    /// The largest size of a journal group in bytes.
     static let sizeMax = 1 << 20
 
-    /// A block of unused sectors. The ring is filled with these blocks before it receives its first groups.
+    /// A block of unused sectors. Each part of the journal's ring buffer is filled with these blocks before its first
+    /// use.
     public static let unusedBlock: SharedBytes = {
         let block = SharedBytes([UInt8](repeating: 0, count: JournalHeader.blockSize))
         JournalSector.storeChecksums(in: block, usedBytes: 0)
@@ -36,7 +37,7 @@ public enum JournalGroup {
         JournalHeader.blockSize / JournalSector.size * JournalSector.payloadSize
     }
 
-    /// Encodes a group.
+    /// Encodes the journal entries of one sync as a group.
     ///
     /// - Parameter entries: Buffers that each contain whole entries, as `JournalEntry.encode` writes them.
     public static func encode(_ entries: [SharedBytes], at position: Int, salt: UInt32)
@@ -84,7 +85,7 @@ public enum JournalGroup {
         do throws(DecodeError) {
             while reader.remaining > 0 { entries.append(try JournalEntry(from: &reader)) }
         } catch {
-            // A corrupt group can have a matching checksum, so an undecodable group counts as corrupt.
+            // Corrupt bytes can match the checksum by chance, so treat a group that cannot be decoded as corrupt.
             return nil
         }
         return entries

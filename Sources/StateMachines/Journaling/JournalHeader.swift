@@ -8,18 +8,18 @@ public struct JournalHeader: Hashable, Sendable {
     /// The size in bytes of the file's header area, and the unit to which groups are padded. A write of whole pages
     /// never makes the kernel read from the disk.
     public static let blockSize = 4_096
-    /// The smallest capacity in bytes of a ring that accepts commits.
+    /// The smallest capacity in bytes of a usable ring buffer.
     public static let capacityMin = 16 * blockSize
     /// The largest capacity in bytes.
     public static let capacityMax = 1 << 32
     private static let encodedSize = 29
 
-    /// The random seed of the groups' checksums. The salt invalidates the groups of earlier processes, and prevents a
-    /// client from writing records that replay would mistake for a group.
+    /// The random seed of the checksums of the journal's groups of entries. The salt invalidates the groups of earlier
+    /// processes, and prevents a client from writing records that replay would mistake for a group.
     public var salt: UInt32
     /// The size of the ring in bytes. It is a multiple of `blockSize`, and zero if the journal is disabled.
     public private(set) var capacity: Int
-    /// The position of the first live group. All earlier groups are released.
+    /// The position of the first journal group that a replay must read. All earlier groups are released.
     public var firstLive = 0
     /// The number of bytes at the start of the ring that were filled with valid sectors and then synced. In these
     /// bytes, a zeroed or missing sector is damage (docs/design/storage.md).
@@ -63,7 +63,8 @@ public struct JournalHeader: Hashable, Sendable {
     /// The size in bytes that the file has once the ring has wrapped.
     var fileSizeMax: Int { Self.blockSize + capacity }
 
-    /// Returns true if the sector at `position` was valid before the newest group was written.
+    /// Returns true if the sector at `position` is in the initialized part of the ring, where an invalid sector means
+    /// damage.
     func isInitialized(at position: Int) -> Bool { position % capacity < initializedBytes }
 
     /// Returns the byte ranges of the file that hold `count` bytes from `position` on. The second range is empty unless

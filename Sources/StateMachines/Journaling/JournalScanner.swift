@@ -1,6 +1,7 @@
 public import Bytes
 
-/// A cursor over the live groups of a journal. It distinguishes the journal's end from damage.
+/// A cursor over the unreleased groups of a journal, each of which holds the entries of one sync. The cursor
+/// distinguishes the journal's end from damage.
 ///
 /// The broker writes a group only after the previous group was synced, so only the newest group can be torn. An invalid
 /// group is therefore damage if a valid group follows it. An invalid group is also damage if it has an invalid sector,
@@ -21,7 +22,8 @@ public struct JournalScanner: Sendable {
     /// True if the scanner has found a damaged group, whose entries are lost.
     public private(set) var isDamaged = false
 
-    /// - Parameter position: The position of a live group at which to start. The default is the first live group.
+    /// - Parameter position: The position of the journal group at which to start. The default is the first unreleased
+    ///   group.
     public init(_ header: JournalHeader, from position: Int? = nil) {
         self.header = header
         end = position ?? header.firstLive
@@ -57,7 +59,8 @@ public struct JournalScanner: Sendable {
             if position == end, hasDamagedSector(sectors, expectedBytes: expectedBytes) {
                 isDamaged = true
             }
-            // The file grows with the first pass over the ring, so no group follows the end of the file.
+            // The read is beyond the end of the file. The file grows as the ring is first filled, so no group can
+            // follow.
             guard !sectors.isEmpty else { return nil }
         }
         return nil

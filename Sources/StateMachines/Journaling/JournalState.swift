@@ -11,14 +11,14 @@ public import Model
 ///
 ///     header.firstLive ≤ retainedPosition ≤ syncedEnd ≤ the end of the write in flight ≤ firstLive + capacity
 public struct JournalState: Sendable {
-    /// The size in bytes from which a log syncs its segment instead of using the journal. For such a large commit,
-    /// writing the batches twice costs more than the journal saves.
+    /// The size in bytes from which a log's new batches become durable through a sync of their segment instead of the
+    /// journal. For such large appends, writing the batches twice costs more than the journal saves.
     public static let commitBytesLimit = 64 << 10
-    /// The number of bytes by which the file grows during the first pass over the ring. Commits wait for each step, and
-    /// its sync also commits the file system's own journal.
+    /// The number of bytes by which the file grows during the first pass over the ring. Appends wait for each extension
+    /// of the file, whose sync must also write the file system's metadata.
     static let growthBytes = 1 << 20
-    /// The shortest interval between two headers that release groups, unless half of the ring is in use. It is also the
-    /// delay after such a header has found no space.
+    /// The shortest interval between two header writes that release journal space, unless half of the ring is in use.
+    /// It is also the retry delay after such a write has failed on a full disk.
     static let releaseInterval = Duration.seconds(1)
     /// A sync that takes this long indicates that the disk limits its writes per second.
     static let slowSync = Duration.milliseconds(10)
@@ -32,54 +32,58 @@ public struct JournalState: Sendable {
         public var header: JournalHeader?
         /// The byte range by which the file must first be extended with unused sectors. It is usually empty.
         public var growth: Range<Int> = 0..<0
-        /// The position of the group.
+        /// The journal position at which the group of entries is written.
         public var position: Int
-        /// The commits of the group. If the list is empty, no group is written.
+        /// The encoded entries that form the group, one element for each call of `submit`. If the list is empty, no
+        /// group is written.
         public var commits: [SharedBytes] = []
     }
 
     public enum Effect: Hashable, Sendable {
         /// Write and sync the file, and then call `writeSynced`, `writeFoundNoSpace` or `close`.
         case write(Write)
-        /// Complete the oldest `count` commits. If the commits are not durable, their logs must sync their segments.
+        /// Complete the oldest `count` calls of `submit`. If their entries are not durable, the logs must sync their
+        /// segments.
         case complete(count: Int, isDurable: Bool)
         /// Call `wake` at this time.
         case wake(at: Instant)
-        /// The request of `drain` has finished. If `isEmpty` is true, the journal has no live group.
+        /// The request of `drain` has finished. If `isEmpty` is true, the journal has nothing to replay.
         case drained(isEmpty: Bool)
     }
 
     private struct WriteInFlight {
         let began: Instant
         let commitCount: Int
-        /// The position after the group.
+        /// The journal position after the group that is being written.
         let end: Int
         /// The number of bytes by which the write extends the file.
         let growth: Int
-        /// The position of the first live group after the write.
+        /// The position of the first unreleased group after the write.
         let firstLive: Int
     }
 
     /// The header that is on disk. After the file has grown, `initializedBytes` exceeds the value on disk until the
     /// next write has been synced.
     public private(set) var header: JournalHeader
-    /// The size in bytes of the largest commit that `submit` accepts. Such a commit fills a group.
+    /// The maximum number of bytes that one call of `submit` accepts. That many bytes fill a whole journal group.
     public let commitBytesMax: Int
-    /// The limit on the bytes of the commits that wait for their group.
+    /// The limit on the bytes of submitted entries that wait for the next write.
     private let waitingBytesMax: Int
     /// True if the file has grown, and the next write must carry the header.
     private var isHeaderDue = false
     /// The position after the newest synced group.
     private var syncedEnd: Int
     private var waiting: [SharedBytes] = []
-    /// The ring space that the waiting commits would need if each commit became its own group.
+    /// The ring space that is reserved for submitted entries. The value assumes the worst case, in which each call of
+    /// `submit` becomes its own padded group.
     private var reservedBytes = 0
     private var inFlight: WriteInFlight?
     private var earliestWrite = Instant.zero
     private var spacedUntil = Instant.zero
     /// The position of the oldest group that a log needs, or nil if no log needs a group.
     private var retainedPosition: Int?
-    /// The earliest times for the next release, while less than half of the ring is in use and otherwise.
+    /// The earliest times for the next release of journal space. `relaxed` applies while less than half of the ring is
+    /// in use, and `urgent` applies otherwise.
     private var earliestRelease = (relaxed: Instant.zero, urgent: Instant.zero)
     /// The times of the `wake` effects that are pending.
     private var wakeTimes: [Instant] = []
@@ -88,11 +92,12 @@ public struct JournalState: Sendable {
 
     /// Creates the state of an empty journal whose header has been synced.
     ///
-    /// - Parameter memoryBytes: The memory budget for the commits that are waiting or being written.
+    /// - Parameter memoryBytes: The memory budget for the entries that are waiting or being written.
     public init(header: JournalHeader, memoryBytes: Int) {
         precondition(header.capacity > 0, "a disabled journal has no state")
         self.header = header
-        // The commits of the group in flight and their encoded copy each use at most a quarter of the budget.
+        // Waiting entries get half of the budget. The entries that are being written and their encoded copy each use at
+        // most a quarter.
         waitingBytesMax = max(memoryBytes, JournalHeader.capacityMin) / 2
         commitBytesMax = JournalGroup.entryBytesMax(
             inGroupOfSize: min(JournalGroup.sizeMax, header.capacity / 4, waitingBytesMax / 2))
@@ -104,10 +109,10 @@ public struct JournalState: Sendable {
     /// The bytes of the ring that synced groups occupy until they are released.
     public var liveBytes: Int { syncedEnd - header.firstLive }
 
-    /// The fraction of the ring that the live groups and the pending commits use.
+    /// The fraction of the ring buffer that is used by unreleased groups and by entries that wait to be written.
     public var usedFraction: Double { Double(usedBytes) / Double(header.capacity) }
 
-    /// Returns true if `submit` accepts a commit of `count` bytes.
+    /// Returns true if `submit` accepts `count` bytes of entries.
     func canAcceptCommit(ofSize count: Int) -> Bool {
         let size = JournalGroup.size(entryBytes: count)
         return !isClosed && !isDraining && count <= commitBytesMax
@@ -153,7 +158,8 @@ public struct JournalState: Sendable {
         return advance(now, after: effects)
     }
 
-    /// Retains all future groups until `releaseGroups` permits their release. Returns the position of these groups.
+    /// Keeps all groups that the journal writes from now on, until `releaseGroups` permits their release. Returns the
+    /// position from which groups are kept.
     public mutating func retainGroups() -> Int {
         retainedPosition = retainedPosition ?? syncedEnd
         return syncedEnd
@@ -166,7 +172,7 @@ public struct JournalState: Sendable {
         return advance(now)
     }
 
-    /// Rejects further commits, and releases each group as soon as no log needs it. Ends with one `drained` effect.
+    /// Rejects further entries, and releases each group as soon as no log needs it. Ends with one `drained` effect.
     public mutating func drain(now: Instant) -> [Effect] {
         guard !isClosed else { return [.drained(isEmpty: false)] }
         (isDraining, earliestRelease.urgent) = (true, .zero)
@@ -179,7 +185,8 @@ public struct JournalState: Sendable {
         return advance(max(time, now))
     }
 
-    /// Stops the journal after its log directory has failed. No commit becomes durable, and no group is released.
+    /// Stops the journal after its log directory has failed. From then on, no entry is reported as durable, and no
+    /// journal space is released.
     public mutating func close() -> [Effect] {
         guard !isClosed else { return [] }
         let count = waiting.count + (inFlight?.commitCount ?? 0)

@@ -11,16 +11,16 @@ public struct ReplayTarget: Hashable, Sendable {
         /// Write the entry's batches to the segment, except their first `syncedBytes` bytes. Replay also writes
         /// bytes that the segment seems to have, because a failed sync can leave those bytes only in the page cache.
         case write(syncedBytes: Int)
-        /// The log was replaced by a copy from before a truncation, so the entry belongs to a later generation than the
-        /// log. Recovery must not write the entry to the log.
+        /// The log was replaced by a copy of itself from before a truncation, and the entry was written after that
+        /// truncation. Recovery must not write the entry to the log.
         case setAside
     }
 
     public var logID: UUID
     public var generation: Int64
-    /// The base offset of the segment that contains the synced point.
+    /// The base offset of the segment in which the log's synced data ends.
     public var syncedSegment: Offset
-    /// The byte position of the synced point in that segment.
+    /// The byte position in `syncedSegment` at which the synced data ends.
     public var syncedPosition: Int
 
     public init(logID: UUID, generation: Int64, syncedSegment: Offset, syncedPosition: Int) {
@@ -30,8 +30,8 @@ public struct ReplayTarget: Hashable, Sendable {
         self.syncedPosition = syncedPosition
     }
 
-    /// Returns the treatment of an entry that has this log's ID. A log only grows within one generation, so the result
-    /// does not depend on other entries.
+    /// Returns the treatment of an entry that has this log's ID. A log only grows between two truncations, so the
+    /// result does not depend on other entries.
     public func action(for entry: JournalEntry) -> Action {
         if entry.source.generation < generation { return .ignore }
         if entry.source.generation > generation { return .setAside }

@@ -2,33 +2,34 @@ public import Model
 
 /// The order and the pace in which one log directory flushes its logs in the background (decision 0509).
 ///
-/// An *entry* stands for one flush of one log. The journal must keep its groups from `retainedPosition` on, because the
-/// segments of the entries' logs may lack the batches of these groups.
+/// An *entry* stands for one flush of one log. The journal must keep its data from `retainedPosition` on, because the
+/// logs in this queue may not have synced that data in their segments yet.
 ///
 /// A disk that limits its writes per second serves a burst at full speed, and then stalls all writes, including the
 /// journal's writes. The queue therefore flushes small *batches* of logs with pauses, and has one batch in flight.
 public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// The reason why an entry waits. An entry can wait for several reasons, and one flush serves all of them.
     public enum Reason: Int, CaseIterable, Sendable {
-        /// The log has submitted a commit to the journal.
+        /// The log has submitted batches to the journal, which must keep them until the log is flushed.
         case journaledCommit
         case checkpoint
         /// The entry's flush has failed, for example because the disk is full.
         case retry
-        /// The flush starts at once, beside the batch in flight.
+        /// The flush starts at once, even if other flushes are in flight.
         case urgent
     }
 
     /// The state of the log directory, which determines the pace.
     public struct Load: Sendable {
-        /// The larger of two fractions: the used part of the tails' budget, and the used part of the journal's ring.
+        /// The larger of two fractions: the used part of the memory budget for unwritten batches, and the used part of
+        /// the journal's ring.
         public var pressure: Double
-        /// The time of the directory's latest commit.
+        /// The time at which a log in the directory last started to make new appends durable.
         public var lastCommit: Instant
         /// True if disk space or file descriptors are scarce.
         public var isScarce = false
         public var isStopping = false
-        /// An upper limit for the number of logs in a batch.
+        /// An upper limit for the number of logs that are flushed together.
         public var batchSizeMax = Int.max
 
         public init(pressure: Double, lastCommit: Instant) {
@@ -49,12 +50,12 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// The time for which a log collects appends before its flush, unless the directory is quiet or under pressure.
     static var collectionTime: Duration { .seconds(2) }
     static var retryBackoff: Duration { .seconds(1) }
-    /// The time without commits after which the directory counts as quiet.
+    /// The time without new appends to make durable, after which the directory counts as quiet.
     static var quietTime: Duration { .seconds(1) }
-    /// The pause between two batches while the pressure is at most `lowPressure`.
+    /// The pause between two batches of flushes while the pressure is at most `lowPressure`.
     static var pauseMax: Duration { .milliseconds(80) }
     static var lowPressure: Double { 0.5 }
-    /// The pressure from which batches follow each other without a pause.
+    /// The pressure from which batches of flushes follow each other without a pause.
     static var highPressure: Double { 0.875 }
     static var batchSizes: (paced: Int, unpaced: Int, scarce: Int) { (4, 16, 500) }
 
@@ -68,7 +69,8 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// The entries for each `Reason`, oldest first. An element is outdated if its entry no longer waits.
     private var lines = [ArraySlice<(id: ID, since: Instant)>](
         repeating: [], count: Reason.allCases.count)
-    /// The journal positions that the entries retain, in ascending order. The first element's entry always exists.
+    /// The journal positions that the entries retain, in ascending order. Elements of finished entries may remain, but
+    /// never at the front.
     private var positions: ArraySlice<(id: ID, position: Int)> = []
     private var batchRemainder = 0
     private var lastBatchEnd: Instant?
@@ -86,7 +88,7 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// Adds an entry, or another reason for an entry whose log has not begun its flush. An ID must not be used again
     /// after `flushSucceeded`.
     ///
-    /// - Parameter position: The journal's synced end before the log submits its commit.
+    /// - Parameter position: The journal position from which the log's next journal entries must be kept.
     public mutating func add(_ id: ID, for reason: Reason, retaining position: Int?, now: Instant) {
         if let position {
             precondition(position >= positions.last?.position ?? 0, "the positions must ascend")
@@ -105,7 +107,7 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
         if positions.isEmpty { positions = [] }
     }
 
-    /// Lets an entry wait again. The entry still retains its journal position.
+    /// Queues an entry again after its flush has failed. The entry still retains its journal position.
     public mutating func flushFailed(_ id: ID, waitingFor reason: Reason, now: Instant) {
         endFlush(of: id, now: now)
         stages[id] = .waiting

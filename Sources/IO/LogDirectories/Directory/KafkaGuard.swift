@@ -1,9 +1,9 @@
 internal import Bytes
 public import Ports
 
-/// The subdirectory that keeps Apache Kafka from starting on a log directory whose files Martlet has not completed
-/// (decision 0508). Kafka exits if it cannot parse the name of a subdirectory, and prints that name. All methods block
-/// on disk I/O.
+/// The *guard*: a subdirectory that keeps Apache Kafka from starting on a log directory until Martlet has made the
+/// files ready for Kafka (decision 0508). Kafka exits if it cannot parse the name of a subdirectory, and prints that
+/// name. All methods block on disk I/O.
 public struct KafkaGuard: Sendable {
     public static let name = "RUN_martlet_storage_replay-journal_BEFORE_STARTING_KAFKA"
     private static let explanation = """
@@ -28,7 +28,8 @@ public struct KafkaGuard: Sendable {
 
     public var exists: Bool { fileSystem.exists(path) }
 
-    /// Creates the guard durably. The guard contains a file, because some copying tools skip empty directories.
+    /// Durably creates the guard directory. The guard contains a file, because some copying tools skip empty
+    /// directories.
     func create() throws(LogError) {
         try onDisk { () throws(FileError) in
             try fileSystem.createDirectory(path, withParents: false)
@@ -46,12 +47,13 @@ public struct KafkaGuard: Sendable {
             defer { file.close() }
             try file.write([SharedBytes(utf8: Self.explanation)], at: 0)
         } catch {
-            // The guard works without its file, so a full disk need not stop the node.
+            // The empty guard directory already blocks Kafka, so a disk that is too full for the file need not stop the
+            // node.
             guard error.kind == .noSpace else { throw error }
         }
     }
 
-    /// Removes the guard durably. The log directory must be ready for Kafka.
+    /// Removes the guard directory durably, which lets Apache Kafka start. The log directory must be ready for Kafka.
     package func remove() throws(LogError) {
         try onDisk { () throws(FileError) in try fileSystem.removeTree(path) }
         try syncing { () throws(FileError) in try fileSystem.syncDirectory(directory) }

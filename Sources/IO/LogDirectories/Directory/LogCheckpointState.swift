@@ -10,18 +10,18 @@ public struct LogCheckpointState: Hashable, Sendable {
     public var logStartOffset: Offset
     /// The offset up to which the log was compacted.
     public var cleanedUpTo: Offset
-    /// The offset up to which the log is known to have been durable, according to evidence other than the checkpoint
-    /// files and the manifest, such as the journal.
+    /// The offset up to which the log is known to have been durable, for example according to the journal. The value
+    /// excludes what the checkpoint files and the log's manifest file record.
     public var durableEnd = Offset.zero
     /// The end offset of the log's records that the journal may have lost, or that replay could not write to the log.
     /// The value is zero if that offset is unknown, and nil if there are no such records.
     public var lostEnd: Offset?
     /// The log directories whose journals this startup has replayed, or nil if the log is not opened at startup.
     public var replayedJournals: Set<DirectoryID>?
-    /// True if the previous process in the log directory wrote a manifest for each of its logs.
+    /// True if the previous process in the log directory wrote a manifest file for each of its logs.
     public var expectsManifest = false
-    /// True if Apache Kafka may have changed the log since Martlet last opened it. The marker files of an earlier
-    /// version are then not converted.
+    /// True if Apache Kafka may have changed the log since Martlet last opened it. Recovery then ignores the
+    /// `LegacyMarkers` files of an earlier Martlet version.
     public var wasUsedByKafka = false
 
     public init(

@@ -115,10 +115,11 @@ public final class LogDirectory: Sendable {
         public var ignored: [String] = []
         /// The sorted names of the regular files in the log directory.
         public var files: [String] = []
-        /// True if the directory has a guard or a journal. Every Martlet version that creates a guard or a journal also
-        /// writes manifests.
+        /// True if the directory has a `KafkaGuard` subdirectory or a journal. Every Martlet version that creates
+        /// either of them also writes a manifest file for each log.
         var wasUsedByMartlet = false
-        /// True if the directory has a guard, so that Apache Kafka has not run since the journal was written.
+        /// True if the directory has a `KafkaGuard` subdirectory, which keeps Apache Kafka from starting. Kafka has
+        /// then not run since the journal was written.
         public var hasGuard = false
         /// The clean shutdown marker with its broker epoch, or nil after an unclean shutdown.
         public var cleanShutdown: CleanShutdownFile.Marker?
@@ -158,8 +159,9 @@ public final class LogDirectory: Sendable {
             }.sorted()
         }
 
-        /// Returns true if the log has never been synced. The first sync makes the topic ID durable. If the recovery
-        /// point shows a sync, a missing topic ID means that its file was corrupted later.
+        /// Returns true if the log has never been synced, so that it may lack its topic ID. The first sync makes the
+        /// topic ID durable. If the recovery point shows that a sync has happened, a missing topic ID therefore means
+        /// file corruption.
         public func wasNeverSynced(_ partition: TopicPartition) -> Bool {
             !areRecoveryPointsLost && recoveryPoints[partition, default: .zero] == .zero
         }
@@ -172,7 +174,8 @@ public final class LogDirectory: Sendable {
                 recoveryPoint: recoveryPoints[partition] ?? .zero,
                 logStartOffset: logStarts[partition] ?? .zero,
                 cleanedUpTo: cleanerOffsets[partition] ?? .zero)
-            // An empty file also lacks Martlet's checksum, but it is no evidence that Kafka has run.
+            // A checkpoint file without Martlet's checksum shows that Kafka has run. An empty high watermark checkpoint
+            // is the exception: it also lacks the checksum, but proves nothing.
             checkpointState.wasUsedByKafka =
                 wasWrittenByKafka || areHighWatermarksFromKafka && !highWatermarks.isEmpty
             checkpointState.expectsManifest = wasUsedByMartlet && !checkpointState.wasUsedByKafka

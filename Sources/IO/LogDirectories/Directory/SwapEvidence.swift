@@ -1,7 +1,8 @@
 public import Model
 
-/// The conclusions that the names in a node's readable log directories permit about interrupted swaps
-/// (docs/design/storage.md). A broker's startup and the offline hand-over both use these conclusions.
+/// The state of interrupted swaps, in which a future log replaces a partition's current log (docs/design/storage.md).
+/// The state is derived from the names in the node's readable log directories. A broker's startup and the offline
+/// hand-over to Apache Kafka both use this type.
 ///
 /// A swap gives the old log the `-delete` suffix and the unique ID of the future log, and then renames the future log.
 /// Such an old log therefore proves that the future log is complete.
@@ -16,7 +17,7 @@ public struct SwapEvidence {
         currentPartitions = Set(contents.flatMap { $0.logs.map { $0.partition.description[...] } })
     }
 
-    /// Returns true if an old log proves that the future log at `path` is complete.
+    /// Returns true if the future log at `path` is complete. The proof is a deleted log with the same unique ID.
     public func isComplete(futureLogAt path: String) -> Bool {
         deletedLogs.contains(Self.nameWithoutSuffix(path))
     }
@@ -26,8 +27,9 @@ public struct SwapEvidence {
         deletedPartitions.contains(Self.partitionName(Self.nameWithoutSuffix(path)))
     }
 
-    /// Returns the paths in `deleted` whose files can be removed. While a log directory is unreadable, an old log stays
-    /// unless its partition has a current log, because the replacement may be on the failed disk.
+    /// Returns the paths in `deleted` whose files can be removed. While a log directory is unreadable, a log that a
+    /// swap has replaced is kept unless its partition has a current log, because its replacement may be on the failed
+    /// disk.
     public func removable(_ deleted: [String], areAllDirectoriesReadable: Bool) -> [String] {
         guard !areAllDirectoriesReadable else { return deleted }
         return deleted.filter {
@@ -55,14 +57,15 @@ extension LogDirectory.Contents {
         of name: TopicPartition, from path: String, to target: String, among all: [Self]
     ) {
         logs.append((name, target))
-        // The old directory's checkpoint entries also apply to the copy.
+        // The promoted log takes over the partition's checkpoint entries from its previous log directory.
         func row(_ rows: KeyPath<Self, [TopicPartition: Offset]>) -> Offset? {
             all.compactMap { $0[keyPath: rows][name] }.max()
         }
         recoveryPoints[name] = row(\.recoveryPoints)
         logStarts[name] = row(\.logStarts)
         highWatermarks[name] = row(\.highWatermarks)
-        // The cleaner offset is omitted, because a copy of the leader's log can have records to compact below it.
+        // Drop the cleaner offset. The promoted log may be a copy of the leader's log, and can then have uncompacted
+        // records below that offset.
         cleanerOffsets[name] = nil
         futures.removeAll { $0.path == path }
     }

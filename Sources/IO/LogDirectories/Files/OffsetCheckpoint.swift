@@ -60,8 +60,8 @@ public struct OffsetCheckpoint: Sendable {
         try file.replace(with: Self.render(offsets))
     }
 
-    /// Like `write`, but only syncs the file if it already has these offsets. That sync writes no data, and still
-    /// reveals a failed or stalled disk on an idle node.
+    /// Like `write`, but if the file already has these offsets, this method syncs the file without rewriting it. That
+    /// sync still reveals a failed or stalled disk on an idle node.
     public func update(_ offsets: [TopicPartition: Offset]) throws(FileError) {
         let (bytes, fileSystem) = (Self.render(offsets), file.fileSystem)
         if fileSystem.exists(file.path) {

@@ -1,23 +1,24 @@
 internal import Ports
 
-/// The steps with which a broker or an offline command takes a log directory over (decision 0508).
+/// The steps that keep Apache Kafka from starting on a log directory while a broker or an offline command uses that
+/// directory (decision 0508).
 extension LogDirectory {
     /// Returns true if Apache Kafka may start on this directory.
     public func isReadyForKafka() throws(LogError) -> Bool {
         guard !kafkaGuard.exists else { return false }
-        // Earlier Martlet versions created no guard. Only the clean shutdown marker shows that such a version has
-        // stopped cleanly.
+        // Earlier Martlet versions created no `KafkaGuard`, so its absence proves nothing. Only the clean shutdown
+        // marker shows that such a version has stopped cleanly.
         if JournalFile.isHidden(in: path, on: fileSystem), try cleanShutdown() == nil {
             return false
         }
         return try JournalFile.status(in: path, on: fileSystem) != .hasLiveEntries
     }
 
-    /// Durably creates the guard, and gives the journal of an earlier Martlet version its visible name. Call this
-    /// before the first change to a log, and while the clean shutdown marker still exists.
+    /// Durably creates the `KafkaGuard` subdirectory, and renames the hidden journal file of an earlier Martlet
+    /// version. Call this before the first change to a log, and while the clean shutdown marker still exists.
     ///
-    /// In a guarded directory, a missing or corrupt journal means that records may be lost. This method therefore
-    /// first replaces such a journal if the directory proves that the journal had no live entries.
+    /// Once the guard exists, startup treats a missing or corrupt journal as a possible loss of records. This method
+    /// therefore first replaces such a journal with an empty journal if the previous process needed no replay.
     ///
     /// - Parameter salt: A random value for the header of a new journal.
     public func createGuard(salt: @autoclosure () -> UInt32) throws(LogError) {

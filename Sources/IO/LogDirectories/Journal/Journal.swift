@@ -8,10 +8,11 @@ internal import Synchronization
 /// like BookKeeper's journal (decision 0346).
 ///
 /// This class executes the effects of `JournalState`, and all event loops share it. The journal's own flusher encodes,
-/// writes and syncs each group, so that no event loop waits for the file, and no commit queues behind the syncs of
-/// segments.
+/// writes and syncs each group of entries, so that no event loop waits for the file, and no journal write queues behind
+/// the syncs of segments.
 ///
-/// The journal accepts commits after `open` and `start`, and until `drain` or `close`.
+/// The journal accepts *commits* (entries that an event loop submits together) after `open` and `start`, and until
+/// `drain` or `close`.
 public final class Journal: Sendable {
     public typealias Completion = @Sendable (_ succeeded: Bool) -> Void
 
@@ -20,7 +21,7 @@ public final class Journal: Sendable {
         let completion: Completion
     }
 
-    /// A write together with the protected values that its execution needs.
+    /// A journal write, together with copies of the lock-protected values that are needed to perform the write.
     private struct PreparedWrite {
         let write: JournalState.Write
         let header: JournalHeader
@@ -33,7 +34,7 @@ public final class Journal: Sendable {
     private struct Work {
         var write: PreparedWrite?
         var durableCommits: [Waiter] = []
-        /// The requests to commit or to drain the journal that have failed.
+        /// The callers of `submit` or `drain` whose requests have failed.
         var failed: [Waiter] = []
         var finishedDrains: [Waiter] = []
         var wakeTimes: [Instant] = []
@@ -46,14 +47,14 @@ public final class Journal: Sendable {
         var filesToSync: [any File] = []
         /// Takes the log directory offline. The journal accepts commits only while this handler is set.
         var onFailure: (@Sendable (FileError) -> Void)?
-        /// The submitters of the pending commits, oldest first.
+        /// The callers of `submit` whose entries are not durable yet, oldest first.
         var commits: [Waiter] = []
         var drains: [Waiter] = []
         var isClosed = false
-        /// The time at which the flusher received the write that it has not finished yet.
+        /// The time at which the flusher received the journal write in progress, or nil if there is no such write.
         var writingSince: Instant?
 
-        /// Removes and returns the submitters of the oldest `count` commits.
+        /// Removes and returns the `count` oldest callers of `submit` that are still waiting.
         mutating func takeCommits(_ count: Int) -> [Waiter] {
             guard count < commits.count else { return exchange(&commits, with: []) }
             defer { commits.removeFirst(count) }
@@ -66,7 +67,7 @@ public final class Journal: Sendable {
     private let flusher: any Flusher
     private let protected = Mutex(Protected())
 
-    /// Creates a journal that rejects all commits. It does not access the disk.
+    /// Creates a journal that rejects all entries until it is opened and started. It does not access the disk.
     public init(in directory: String, flusher: any Flusher, on fileSystem: any FileSystem) {
         self.directory = directory
         self.flusher = flusher
@@ -75,31 +76,31 @@ public final class Journal: Sendable {
 
     // MARK: Queries
 
-    /// True if `open` has created a ring in this process.
+    /// True if `open` has set up the journal's ring buffer in this process.
     public var isOpen: Bool { protected.withLock { $0.state != nil } }
 
-    /// The number of bytes in the ring that the journal has not released yet.
+    /// The number of bytes in the ring buffer that the journal has not released yet.
     public var liveBytes: Int { protected.withLock { $0.state?.liveBytes ?? 0 } }
 
-    /// The fraction of the ring that the live groups and the pending commits use.
+    /// The fraction of the ring buffer that is used by unreleased entries and by entries that wait to be written.
     public var usedFraction: Double { protected.withLock { $0.state?.usedFraction ?? 0 } }
 
     /// The start time of the journal's write or sync in progress, or nil if the journal is idle.
     public var busySince: Instant? { protected.withLock { $0.writingSince } ?? flusher.busySince }
 
-    /// The size in bytes of the largest commit that `submit` accepts, or nil if the journal is not in use.
+    /// The maximum number of bytes that one call of `submit` accepts, or nil if the journal is not in use.
     public var commitBytesMax: Int? {
         protected.withLock { $0.onFailure == nil ? nil : $0.state?.commitBytesMax }
     }
 
     // MARK: Lifecycle
 
-    /// Releases the groups of the previous process, and creates the file if it is missing. The caller must have
-    /// replayed those groups and synced the segments. Blocks on disk I/O.
+    /// Discards the journal entries of the previous process, and creates the file if it is missing. The caller must
+    /// have replayed those entries and synced the segments. Blocks on disk I/O.
     ///
     /// - Parameter capacity: The size of the ring in bytes. If it is too small, the journal stays disabled, and the
     ///   file has only a header.
-    /// - Parameter memoryBytes: The memory budget for the pending commits.
+    /// - Parameter memoryBytes: The memory budget for the entries that are not durable yet.
     public func open(capacity: Int, memoryBytes: Int, salt: UInt32) throws(LogError) {
         precondition(!isOpen, "a journal must be opened only once")
         guard var file = try JournalFile(in: directory, .create, on: fileSystem) else { return }
@@ -113,22 +114,24 @@ public final class Journal: Sendable {
         }
     }
 
-    /// Lets the journal accept commits. `onFailure` must take the log directory offline.
+    /// Lets the journal accept entries. `onFailure` must take the log directory offline.
     public func start(onFailure: @escaping @Sendable (FileError) -> Void) {
         protected.withLock { $0.onFailure = $0.isClosed ? nil : onFailure }
     }
 
-    /// Retains all future groups until `releaseGroups` permits their release. Returns the position of these groups, or
-    /// nil if the journal is not open. Call this before a log submits a commit.
+    /// Makes the journal keep all entries that it writes from now on, until `releaseGroups` permits their release.
+    /// Returns the journal position from which entries are kept, or nil if the journal is not open. Call this before
+    /// `submit`.
     public func retainGroups() -> Int? { protected.withLock { $0.state?.retainGroups() } }
 
-    /// Permits the release of the groups below `position`, or of all groups if `position` is nil. Call this on `loop`.
+    /// Lets the journal discard its groups of entries below `position`, or all groups if `position` is nil. Call this
+    /// on `loop`.
     public func releaseGroups(below position: Int?, on loop: any EventLoop) {
         apply(on: loop) { $0.releaseGroups(below: position, now: loop.clock) }
     }
 
-    /// Rejects further commits, and closes the journal once all groups are released. The completion's argument is true
-    /// if no group is live. Call this on `loop`.
+    /// Rejects further entries, and closes the journal once the logs no longer need any entry. The completion's
+    /// argument is true if the journal is empty. Call this on `loop`.
     public func drain(on loop: any EventLoop, completion: @escaping Completion) {
         let work = protected.withLock { protected in
             let waiter = Waiter(loop: loop, completion: completion)
@@ -142,7 +145,8 @@ public final class Journal: Sendable {
         perform(work, on: loop)
     }
 
-    /// Stops the journal and releases its failure handler. Live groups stay in the file for the next startup.
+    /// Stops the journal and releases its failure handler. Unreleased entries stay in the file, and the next startup
+    /// replays them.
     public func close() {
         let work = protected.withLock { protected in
             (protected.isClosed, protected.onFailure) = (true, nil)
@@ -210,10 +214,12 @@ public final class Journal: Sendable {
     }
 
     private func perform(_ work: Work, on loop: any EventLoop) {
-        // The next sync starts first, so that the disk is busy while this loop acknowledges the previous commits.
+        // Start the next write and sync first, so that the disk works while this event loop runs the completions of the
+        // previous sync.
         if let write = work.write { perform(write, on: loop) }
         for waiter in work.durableCommits {
-            // Only the flusher's completion reports durable commits, so this direct call never runs inside `submit`.
+            // Calling the completion directly cannot re-enter a caller of `submit`, because entries are reported as
+            // durable only from the flusher's callback.
             if waiter.loop === loop { waiter.completion(true) } else { post(true, to: waiter) }
         }
         post(false, to: work.failed)
@@ -252,8 +258,8 @@ public final class Journal: Sendable {
         }
     }
 
-    /// Copies the header, the growth and the group of a write into the page cache. Returns the error of the first
-    /// failed write. Blocks on disk I/O.
+    /// Performs the parts of a journal write without syncing them: the header, the extension of the file, and the group
+    /// of entries. Returns the error of the first part that fails. Blocks on disk I/O.
     private func write(_ prepared: PreparedWrite) -> FileError? {
         let (write, header, file) = (prepared.write, prepared.header, prepared.files[0])
         do throws(FileError) {

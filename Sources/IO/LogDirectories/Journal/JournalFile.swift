@@ -3,11 +3,12 @@ public import Journaling
 public import Model
 public import Ports
 
-/// The file `martlet.journal` of a log directory: a header in a protected block, followed by a ring buffer of groups.
-/// All methods block on disk I/O.
+/// The file `martlet.journal` of a log directory: a header in a `ProtectedBlock`, followed by a ring buffer. The ring
+/// holds *groups*, each with the entries of one sync. A group is *live* until the journal releases it. All methods
+/// block on disk I/O.
 public struct JournalFile: Sendable {
     public static let name = LogDirectory.journalFileName
-    /// The end of the registration file's first line while the directory has a journal.
+    /// The suffix on the first line of the broker's registration file that records that the directory has a journal.
     public static let registrationSuffix = " journal"
     private static let version: UInt8 = 0
 
@@ -84,7 +85,7 @@ public struct JournalFile: Sendable {
     }
 
     enum Status {
-        /// The file is missing or corrupt, and has no readable live entry.
+        /// The file is missing or corrupt, and has no readable entry to replay.
         case missingOrCorrupt
         case empty
         case hasLiveEntries
@@ -127,7 +128,8 @@ public struct JournalFile: Sendable {
         try onDisk { () throws(FileError) in try file.reset(to: empty, on: fileSystem) }
     }
 
-    /// Calls `body` with the entries of each live group, oldest first. Returns true if the journal is damaged.
+    /// Calls `body` with the entries of each journal group that has not been released, oldest first. Returns true if
+    /// the journal is damaged.
     func forEachGroup(_ body: ([JournalEntry]) throws(LogError) -> Void) throws(LogError) -> Bool {
         guard let header else { return false }
         return try forEachGroup(under: header, body)
@@ -146,9 +148,9 @@ public struct JournalFile: Sendable {
         return scanner.isDamaged
     }
 
-    /// Returns the header `empty` with the initialized part of this file's ring, so that the file need not grow again.
-    /// The new salt invalidates the old groups. Returns `empty` unchanged if the journal is damaged, or if its capacity
-    /// or its format has changed.
+    /// Returns the header `empty`, changed so that it reuses the already initialized part of this file's ring buffer.
+    /// The file then need not grow again, and the new salt invalidates the old entries. Returns `empty` unchanged if
+    /// the journal is damaged, or if its capacity or its format has changed.
     func keepingRing(in empty: JournalHeader) throws(LogError) -> JournalHeader {
         guard let header, header.capacity == empty.capacity, header.salt != empty.salt,
             header.initializedBytes > 0,
@@ -157,13 +159,14 @@ public struct JournalFile: Sendable {
         else { return empty }
         var kept = empty
         kept.initializedBytes = header.initializedBytes
-        // The new journal starts at another position, where the next startup must not find damage or a group either.
+        // Scan the ring as the next startup would with the new header, which starts at another position. Reuse the ring
+        // only if that scan finds neither damage nor entries.
         var hasGroups = false
         return try forEachGroup(under: kept) { _ in hasGroups = true } || hasGroups ? empty : kept
     }
 
     /// Durably writes the header of an empty journal, and cuts the file after the initialized part of the ring. The
-    /// caller must have replayed the live groups and synced the segments.
+    /// caller must have replayed the journal's entries and synced the segments.
     mutating func reset(to empty: JournalHeader, on fileSystem: any FileSystem) throws(FileError) {
         // Write the header first, because the journal counts as damaged if the file is shorter than the size in its
         // header.

@@ -11,16 +11,17 @@ public struct JournalReplay: Sendable {
     /// Returns the manifest values of the log in a directory, or nil if the directory has no valid manifest.
     public typealias TargetReader = (_ logPath: String) throws(LogError) -> ReplayTarget?
 
-    /// The journal entries of one log that replay could not write to that log's segments.
+    /// The journal entries of one log that the journal replay could not write to that log's segments.
     public struct UnmatchedLog: Sendable {
         public enum Cause: Sendable {
-            /// No valid manifest has the entries' log ID. This is normal after Kafka has run, or after a deletion.
+            /// No log has a valid manifest file with the entries' log ID. This is normal after Kafka has run, or after
+            /// a deletion.
             case noManifest
-            /// The log has an older generation, or other batches at the entries' positions.
+            /// The log predates a truncation that preceded the entries, or has other batches at the entries' positions.
             case conflict
         }
 
-        /// The log's identity, with the newest generation among its entries.
+        /// The log's identity, with the highest generation (truncation count) among its entries.
         public internal(set) var source: JournalEntry.Source
         public internal(set) var offsets: Range<Offset>
         public let cause: Cause
@@ -62,7 +63,7 @@ public struct JournalReplay: Sendable {
             isDamaged = try JournalFile.wasUsed(in: directory, on: fileSystem) == true
             return
         }
-        // After a kill -9, the newest group may be only in the page cache. Sync that group, so that a second replay
+        // After a kill -9, the newest entries may be only in the page cache. Sync the journal, so that a second replay
         // after a power loss finds the same entries as this replay.
         if !isDryRun { try syncing { () throws(FileError) in try journal.file.sync() } }
         var locator = LogLocator(in: directory, among: directories, on: fileSystem)
@@ -95,7 +96,7 @@ public struct JournalReplay: Sendable {
         unsyncedPaths += log.writtenSegments.map { .file($0) } + [.directory(path)]
     }
 
-    /// Reads the journal again, and calls `body` with each live entry, oldest first.
+    /// Reads the journal again, and calls `body` with each unreleased entry, oldest first.
     package func forEachEntry(_ body: (JournalEntry) throws(LogError) -> Void) throws(LogError) {
         _ = try JournalFile(in: directory, .read, on: fileSystem)?.forEachGroup {
             group throws(LogError) in
@@ -103,7 +104,8 @@ public struct JournalReplay: Sendable {
         }
     }
 
-    /// Copies the entries of unmatched logs into the set-aside store, and returns the store's new entries.
+    /// Copies the entries that replay could not write to their logs into the set-aside store, which keeps removed
+    /// records for an operator. Returns the store's new entries.
     public func setAside(
         _ logs: [UnmatchedLog], now: Timestamp, random: () -> UInt64
     ) throws(LogError) -> [SetAsideEntry] {

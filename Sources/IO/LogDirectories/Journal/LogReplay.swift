@@ -7,7 +7,7 @@ internal import Records
 /// The replay of the journal entries of one log.
 struct LogReplay {
     let location: LogLocator.Location
-    /// The entries that wait to be written, without their synced bytes.
+    /// The entries that wait to be written. Bytes that the log had already synced are removed from these entries.
     private var pending: [JournalEntry] = []
     /// The offset after the last written batch.
     private(set) var end: Offset?
@@ -41,8 +41,8 @@ struct LogReplay {
         }
     }
 
-    /// Adds an entry to the unmatched entries. Only the newest generation counts, because a truncation has cancelled
-    /// the entries of earlier generations.
+    /// Records an entry that replay cannot write to its log. Only the entries of the newest generation are kept: each
+    /// truncation of the log starts a new generation and cancels the earlier entries.
     private mutating func addUnmatched(
         _ entry: JournalEntry, _ cause: JournalReplay.UnmatchedLog.Cause
     ) {
@@ -105,8 +105,9 @@ struct LogReplay {
         try file.write([batches], at: position)
     }
 
-    /// Returns true if `present` has a valid batch with different records at a position where one of `batches` starts.
-    /// A power loss cannot cause such a batch, so the log must have received other appends without these entries.
+    /// Returns true if the segment's bytes (`present`) have a different valid batch at a position where one of the
+    /// journal's `batches` starts. A power loss cannot cause that difference, so the log must have received other
+    /// appends after it lost the journal's batches.
     private static func hasOtherBatch(_ present: SharedBytes, than batches: SharedBytes) -> Bool {
         var position = 0
         while position < present.count, let expected = validBatch(in: batches, at: position) {

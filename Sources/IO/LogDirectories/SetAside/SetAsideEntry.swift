@@ -19,7 +19,7 @@ public enum SetAsideReason: String, Hashable, Sendable, CaseIterable {
     case corruption
     /// The log, or its end, was missing at startup.
     case missingFiles = "missing-files"
-    /// The log's journal was missing or corrupt at startup, so the log may lack its newest records.
+    /// The log directory's journal was missing or corrupt at startup, so the log may lack its newest records.
     case missingJournal = "missing-journal"
 }
 

@@ -110,8 +110,9 @@ public final class SegmentRewriteJob: Sendable {
             do throws(LogError) {
                 if case .ready(let group, _) = try outcome.get() {
                     state.isSwapPrepared = true
-                    // A segment that replaces missing records changes no claimed bytes. The manifest keeps its claims
-                    // in that case, so that a startup after a crash still finds the loss.
+                    // Before the swap, the manifest file must stop listing the old segments as synced. A segment that
+                    // fills in missing records is the exception, because it changes no synced bytes. The manifest then
+                    // stays unchanged, so that a startup after a crash still detects the missing records.
                     if group.producers == nil { try manifest.beginSwap(of: group.offsets) }
                     try group.prepareSwap(on: fileSystem)
                 }

@@ -12,7 +12,8 @@ extension PartitionLog {
     ) throws(LogError) -> (path: String, state: DeletedLogState)? {
         guard isOnDisk else { return nil }
         var state = DeletedLogState(of: self, highWatermark: highWatermark)
-        // If a crash has interrupted a restore, the log was opened without its checkpoint values.
+        // A crash may have interrupted an earlier undeletion. The log was then opened without its checkpoint values, so
+        // keep the higher offsets that the earlier deletion has recorded.
         if let earlier = local.manifest.head.retained, earlier.logEndOffset == state.logEndOffset {
             state.logStartOffset = max(state.logStartOffset, earlier.logStartOffset)
             state.cleanedUpTo = max(state.cleanedUpTo, earlier.cleanedUpTo)
@@ -51,7 +52,8 @@ extension PartitionLog {
             try DeletedLogState.read(in: path, on: fileSystem)
         }
         guard state == nil else { return (id, name, state) }
-        // A power failure may have lost the offsets, but not the topic ID in the directory's name.
+        // The recorded offsets are missing, for example after a power failure. Accept the log if its
+        // `partition.metadata` has the topic ID that is in the directory's name.
         do throws(LogError) {
             return try PartitionMetadataFile(in: path, on: fileSystem).read() == id
                 ? (id, name, nil) : nil

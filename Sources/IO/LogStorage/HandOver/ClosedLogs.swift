@@ -9,7 +9,7 @@ struct ClosedLogs {
     private var checkpoints: [OffsetCheckpoint.Kind: [TopicPartition: Offset]] = [:]
     private(set) var names: Set<TopicPartition> = []
     private(set) var obstacles: [HandOverObstacle] = []
-    /// The logs without a topic ID, which Kafka cannot assign to a topic.
+    /// The logs that Kafka cannot assign to a topic, because they have no topic ID.
     private(set) var unusableLogs: [(partition: TopicPartition, path: String)] = []
 
     init(

@@ -1,6 +1,7 @@
 public import Model
 
-/// A reason why a log directory is not ready for Apache Kafka, and therefore keeps its guard (decision 0508).
+/// A reason why a log directory is not ready for Apache Kafka, and therefore keeps the `KafkaGuard` that prevents Kafka
+/// from starting (decision 0508).
 public enum HandOverObstacle: Hashable, Sendable, CustomStringConvertible {
     /// The log may lack acknowledged records at its end. Kafka would not detect that loss.
     case incompleteLog(TopicPartition)
@@ -10,9 +11,10 @@ public enum HandOverObstacle: Hashable, Sendable, CustomStringConvertible {
     case missingLog(TopicPartition)
     /// A synced log has lost its `partition.metadata` file. Kafka would treat the log as a stray log.
     case missingTopicID(TopicPartition)
-    /// The broker did not have the log open, and therefore has not completed its files.
+    /// The broker did not have the log open, and therefore has not made the log's files ready for Kafka.
     case unfinishedLog(TopicPartition)
-    /// No readable directory has the current log of a future log. Kafka could promote an incomplete future log.
+    /// A future log exists, but no readable directory has the partition's current log. Kafka could promote an
+    /// incomplete future log.
     case orphanedFutureLog(TopicPartition)
     /// The replay could not restore all entries of the journal.
     case journal(problem: String)

@@ -3,7 +3,8 @@ internal import Ports
 
 /// The last step of the hand-over to Apache Kafka, which a clean shutdown and the offline commands share.
 extension LogDirectory {
-    /// Removes the guard, unless the directory has an obstacle. Returns the obstacles. Blocks on disk I/O.
+    /// Removes the `KafkaGuard`, so that Apache Kafka can start on the directory. If the directory is not ready for
+    /// Kafka, this method keeps the guard and returns the reasons. Blocks on disk I/O.
     ///
     /// The caller must have closed the logs, written the checkpoint files and emptied the journal.
     ///
@@ -32,7 +33,7 @@ extension LogDirectory {
             }
         }
         guard obstacles.isEmpty else { return obstacles }
-        // The removal of a log must be durable before the removal of the guard.
+        // The removal of a log must be durable before the guard is removed, because Kafka can start from then on.
         try syncing { () throws(FileError) in try fileSystem.syncDirectory(path) }
         try kafkaGuard.remove()
         return []

@@ -23,7 +23,7 @@ extension OfflineHandOver {
         var (repaired, isContradicted) = (stored, false)
         var end: Offset?
         try ReadOnlyLog(in: directory, on: fileSystem).forEachBatch { batch in
-            // Recovery ends the log at the first hole.
+            // Stop at the first offset gap, because recovery truncates the metadata log there.
             guard end ?? batch.baseOffset == batch.baseOffset else { return false }
             if end == nil { repaired.truncateEnd(at: batch.baseOffset) }
             end = batch.nextOffset

@@ -16,7 +16,8 @@ public struct OfflineHandOver {
         case alreadyReady
         /// The directory is now ready. `accepted` lists the losses that `acceptsLoss` has permitted.
         case ready(restoredLogCount: Int, accepted: [HandOverObstacle])
-        /// The directory keeps its guard, its journal and its checkpoints, so that a broker can repair its logs.
+        /// The directory is not ready, and Kafka still cannot start on it. The journal and the checkpoints are kept, so
+        /// that a broker can repair the logs.
         case guarded([HandOverObstacle])
         case failed(LogError)
     }
@@ -58,7 +59,8 @@ public struct OfflineHandOver {
         forEachPendingDirectory { run, directory, id throws(LogError) in
             try run.replayJournal(of: directory, id)
         }
-        // All swaps must be complete before any directory removes an old log, which is the proof of its swap.
+        // Complete the swaps in all directories before removing any replaced log, because the name of a replaced log is
+        // the only proof that its future log is complete.
         forEachPendingDirectory { run, directory, _ throws(LogError) in
             try run.completeSwaps(in: directory)
         }
@@ -102,8 +104,8 @@ public struct OfflineHandOver {
         if journal.isReplayed { replayedJournals.insert(id) }
     }
 
-    /// Makes each future log that has no current log the partition's current log, if an old log proves that the future
-    /// log is complete.
+    /// Completes interrupted swaps. A future log becomes its partition's current log if the partition has no current
+    /// log, and the name of the replaced log proves that the future log is complete.
     private mutating func completeSwaps(in directory: LogDirectory) throws(LogError) {
         let evidence = SwapEvidence(in: contents.values)
         let complete = (contents[directory.path]?.futures ?? []).filter {
@@ -176,8 +178,8 @@ public struct OfflineHandOver {
         return promoted
     }
 
-    /// Moves `logs` and all stray logs into the set-aside store. Kafka opens stray logs, and a torn file in a stray log
-    /// would take the directory offline.
+    /// Moves `logs` and all stray logs into the set-aside store, where Kafka does not load them. Kafka opens stray
+    /// logs, and a torn file in a stray log would take the directory offline.
     private func setAside(
         _ logs: [(partition: TopicPartition, path: String)], in directory: LogDirectory
     ) throws(LogError) {
@@ -191,7 +193,8 @@ public struct OfflineHandOver {
         }
     }
 
-    /// Removes the deleted logs that are not retained for an undeletion, as a startup does. Kafka opens these logs too.
+    /// Removes the deleted logs that are not retained for an undeletion, as a startup does. Kafka would otherwise open
+    /// these logs at its startup.
     private func removeDeletedLogs(_ paths: [String], on fileSystem: any FileSystem)
         throws(LogError)
     {

@@ -52,9 +52,9 @@ public struct SegmentIntegrityScan: Sendable {
     private var transactions: TransactionIndexVerifier
     private var maxTimestamp = Timestamp.none
     let epochs: LeaderEpochCache
-    /// The spans that the batches must match.
+    /// The manifest's description of the segment's batches (`LogSpan`), which the batches must match.
     let spans: SegmentSpans
-    /// The spans of the batches that the scan has verified.
+    /// The description (`LogSpan`) that the scan has computed from the batches that it has verified.
     private(set) var computedSpans: SegmentSpans
     /// The start offset of the previously scanned batch. The scan trusts that batch's offsets only once the next batch
     /// is found not to overlap them.

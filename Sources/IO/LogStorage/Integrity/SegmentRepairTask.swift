@@ -70,7 +70,7 @@ struct SegmentRepairTask: SegmentRewriteTask {
     /// The last batch read from the local segment, which is not written yet. The repair writes it once the next batch
     /// is found not to overlap its offsets.
     private var held: RecordBatchView?
-    /// The digest of the written batches that belong to the sparse spans of the source segment.
+    /// The digest of the written batches in those parts of the source segment that have offset gaps (sparse spans).
     private var sparseDigest: UInt64 = 0
 
     /// - Parameters:
@@ -223,7 +223,8 @@ struct SegmentRepairTask: SegmentRewriteTask {
             self.held = nil
             return nil
         }
-        // A consecutive span has no gap, so a higher base offset is corrupt even if it overlaps no other batch.
+        // If the manifest records consecutive offsets here, a base offset above the expected offset is corrupt even if
+        // the batch overlaps no other batch.
         let isRaised =
             source.spans.span(at: scanner.position)?.epoch != nil
             && header.baseOffset > held?.nextOffset ?? expected
@@ -320,8 +321,9 @@ struct SegmentRepairTask: SegmentRewriteTask {
     }
 
     private mutating func finish() throws(LogError) -> SegmentRewriteJob.Progress {
-        // In a compacted segment, corrupt base offsets can still ascend. Compare the digests, so that the repair does
-        // not record such offsets as valid in the manifest.
+        // A compacted segment has valid offset gaps, so the order of the base offsets does not reveal every corrupt
+        // value. Compare the digest of the written batches with the manifest's digest, so that the repair does not
+        // record corrupt offsets as valid.
         let claimed = source.spans.all.reduce(UInt64(0)) { sum, span in
             if case .sparse(let digest) = span.kind { sum &+ digest } else { sum }
         }

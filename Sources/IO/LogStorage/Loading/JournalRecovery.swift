@@ -10,7 +10,8 @@ public struct JournalRecovery: Sendable {
     /// The *stranded* entries, which replay could not write to a log, and which may be the only copy of acknowledged
     /// records.
     private var strandedLogs: [JournalReplay.UnmatchedLog] = []
-    /// The end offset of the stranded entries, by the path of their partition's log.
+    /// The end offset of the entries that replay could not write (`strandedLogs`), by the path of their partition's
+    /// log.
     private var strandedEnds: [String: Offset] = [:]
     /// The logs without a manifest to which the replay has appended entries.
     private var continuedLogs: [(partition: TopicPartition, log: LastSegmentReplay)] = []
@@ -19,7 +20,7 @@ public struct JournalRecovery: Sendable {
     ///
     /// - Parameters:
     ///   - directories: All usable log directories of the node.
-    ///   - hadGuard: True if the directory had a guard before this process started.
+    ///   - hadGuard: True if the directory had a `KafkaGuard` before this process started.
     ///   - isDryRun: If true, no file is changed.
     ///   - windowBytes: The number of bytes of entries that the replay may hold in memory.
     public init(
@@ -43,7 +44,8 @@ public struct JournalRecovery: Sendable {
         for log in replay.unmatchedLogs {
             let (name, end) = (log.source.partition, log.offsets.upperBound)
             let paths = ([directory] + directories).map { PathName.join($0, name.description) }
-            // The broker removes a deleted log from the checkpoint files before it removes the log's files.
+            // The broker removes a deleted log from the checkpoint files before it removes the log's files. A log that
+            // the checkpoint files still list was therefore not removed on purpose.
             let isCheckpointed =
                 max(recoveryPoints[name] ?? .zero, highWatermarks[name] ?? .zero) > .zero
             guard let path = paths.first(where: fileSystem.exists) else {
@@ -63,8 +65,9 @@ public struct JournalRecovery: Sendable {
         }
     }
 
-    /// Appends the newest generation's entries to each log that has lost its manifest but has the entries' topic ID.
-    /// The guard shows that Kafka has neither removed that manifest nor truncated the log.
+    /// Replays journal entries into each log that has lost its manifest file but has the entries' topic ID. Only the
+    /// entries since the log's last truncation are appended. This is safe because the directory had a `KafkaGuard`, so
+    /// Kafka has neither removed the manifest nor truncated the log.
     private mutating func continueLogsWithoutManifest() throws(LogError) {
         var logs: [JournalEntry.Source: LastSegmentReplay] = [:]
         for log in replay.unmatchedLogs where log.cause == .noManifest {
@@ -107,7 +110,8 @@ public struct JournalRecovery: Sendable {
         }
     }
 
-    /// True if the journal exists and is undamaged. Otherwise, each log whose manifest names it is incomplete.
+    /// True if the journal exists and is undamaged. Otherwise, each log that has used this journal, according to its
+    /// manifest file, may lack acknowledged records.
     public var isReplayed: Bool { !replay.isMissing && !replay.isDamaged }
 
     /// The partitions whose segments lacked batches that the journal has.
@@ -146,7 +150,8 @@ public struct JournalRecovery: Sendable {
         }
     }
 
-    /// Copies the stranded journal entries into the set-aside store, and returns the store's new entries.
+    /// Copies the journal entries that replay could not write to a log into the set-aside store, where an operator can
+    /// recover their records. Returns the store's new entries.
     public func setAsideStrandedEntries(now: Timestamp, random: () -> UInt64) throws(LogError)
         -> [SetAsideEntry]
     {

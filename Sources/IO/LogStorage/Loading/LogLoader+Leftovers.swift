@@ -41,7 +41,8 @@ extension LogLoader {
 
     /// Removes the `files` below `end`, which belong to segments that the log had deleted before the crash.
     func completeDeletion(below end: Offset, _ files: Set<SegmentFileName>) throws(LogError) {
-        // A killed process may not have synced the manifest that withdraws the claims on these segments.
+        // The manifest already records the deletion, but a killed process may not have synced that change. Sync the
+        // manifest before the files are removed, so that a later startup does not report the segments as lost.
         try local.manifest.store(by: .now, claim: { _ in })
         for name in files.filter({ $0.offset < end }).map(\.description).sorted() {
             try removeLeftover(removing: name)

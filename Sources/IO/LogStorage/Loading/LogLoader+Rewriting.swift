@@ -45,15 +45,16 @@ struct BatchRewriter {
 }
 
 extension LogLoader {
-    /// Rewrites the log's files, other than its segments, whose last sync may have failed. A completed checkpoint has
-    /// synced the files that describe only offsets below `recoveryPoint`.
+    /// Rewrites the log's files, other than its segments, whose last sync may have failed. Files that describe only
+    /// offsets below `recoveryPoint` are skipped, because a completed checkpoint has synced them.
     ///
     /// The transaction indexes need no rewrite, because recovery rebuilds their entries above the recovery point. The
     /// offset index and the time index of the active segment never count as durable.
     func rewriteUnprovenFiles(_ examined: [Examined], recoveryPoint: Offset) throws(LogError) {
         guard !history.wasCleanShutdown else { return }
         local.manifest.requireRewriteOfHead()
-        // The first flush of a log without a recovery point syncs this file by its path.
+        // A log without a recovery point may never have synced this file. The log's first flush syncs the file by its
+        // path.
         if recoveryPoint == .zero { try rewrite(PartitionMetadataFile.name) }
         var names: [String] = []
         let end = examined.last?.scan.end.offset ?? .zero

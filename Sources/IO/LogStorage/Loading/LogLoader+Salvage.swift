@@ -4,7 +4,8 @@ internal import Ports
 internal import ProducerState
 internal import Records
 
-/// The steps of recovery that change or remove batches. Each step first copies the old bytes to the set-aside store.
+/// The steps of recovery that change or remove batches. Each step first copies the old bytes to the set-aside store,
+/// which keeps removed data for an operator.
 extension LogLoader {
     // MARK: Cutting the log
 
@@ -29,10 +30,11 @@ extension LogLoader {
             end = try search.chain(from: 0).nextOffset ?? segment.baseOffset
         }
         let removed = point.position..<max(point.position, search?.end ?? 0)
-        // The remains of a torn write are not kept if they contain no valid batch.
+        // Keep a copy of the removed bytes, unless they are only the remains of a torn write without a valid batch.
         if end != nil || isLoss {
-            // The offsets of a corrupt batch are unreliable. Limit the first offset, so that the copied bytes do not
-            // receive the file name of a later segment that moves into the same set-aside entry.
+            // The offsets of a corrupt batch are unreliable. The copy's file is named after its first offset, so cap
+            // that offset. The name could otherwise collide with a later segment that moves into the same set-aside
+            // directory.
             let first = max(
                 point.segment,
                 min(point.offset, moved.first.map { $0.baseOffset - 1 } ?? point.offset))
@@ -169,7 +171,7 @@ extension LogLoader {
 
     // MARK: Setting bytes aside
 
-    /// Sets aside a copy of the damaged `bytes` of the batch at `offset`.
+    /// Copies the damaged `bytes` of the batch at `offset` to the set-aside store, for later diagnosis.
     private func keepForDiagnosis(_ bytes: Range<Int>, of segment: Segment, at offset: Offset)
         throws(LogError)
     {
@@ -182,7 +184,8 @@ extension LogLoader {
         }
     }
 
-    /// Creates a durable entry for `tail`, and returns the directory of its segment files.
+    /// Durably creates an entry in the set-aside store for the records that recovery removes (`tail`). Returns the
+    /// directory for the entry's segment files.
     @discardableResult
     private func setAside(_ tail: LogTail?, _ impact: SetAsideImpact) throws(LogError) -> String? {
         guard let tail, let salvage else { return nil }

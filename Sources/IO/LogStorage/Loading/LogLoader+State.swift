@@ -28,7 +28,8 @@ extension LogLoader {
             return try log.truncateFully(andStartAt: log.logStartOffset, now: now)
         }
         try restoreOffsets(evidence, recoveryPoint: recoveryPoint)
-        // The first startup after Apache Kafka trusts the transaction indexes, so that it need not read the whole log.
+        // The first startup after Apache Kafka finds no manifest file, and trusts the transaction indexes so that it
+        // need not read the whole log. Other startups verify the indexes that the manifest does not cover.
         let verifiesUnclaimedIndexes =
             evidence.manifest != nil || log.recoveryReport.manifestDamage != nil
         try restoreProducers(
@@ -67,7 +68,8 @@ extension LogLoader {
         if let start = stored == nil ? .zero : firstRebuilt {
             log.epochs.truncateEnd(at: start)
             for segment in local.segments[local.segmentIndex(for: start)...] {
-                // No batch shows the epochs that start among missing records, so take them from the checkpoint.
+                // The epochs that start among missing records cannot be rebuilt from batches, so take them from the
+                // checkpoint file.
                 for entry in before.entries
                 where segment.isMissing && segment.offsets.contains(entry.startOffset)
                     && entry.startOffset < recoveryPoint
@@ -115,7 +117,7 @@ extension LogLoader {
         return false
     }
 
-    /// Returns true if a span of `segment` has another leader epoch than `epochs` at an offset below `limit`.
+    /// Returns true if the manifest's leader epochs for `segment` differ from `epochs` at an offset below `limit`.
     private func contradicts(_ epochs: LeaderEpochCache, _ segment: Segment, below limit: Offset)
         -> Bool
     {
@@ -171,7 +173,8 @@ extension LogLoader {
         log.cleanedUpTo = min(log.cleanedUpTo, end)
         (log.durableOffset, log.recoveryPoint) = (end, end)
         guard log.recoveryReport.wasRecovered else { return log.limitGapsToLogEnd() }
-        // A killed process may have left all of its changes since the last checkpoint in the page cache.
+        // The changes since the last checkpoint may be only in the page cache after a kill, so they do not count as
+        // durable.
         log.durableOffset = min(max(recoveryPoint, log.size == 0 ? .zero : log.logStartOffset), end)
         log.recoveryPoint = log.durableOffset
         log.flushState.isTruncationUnsynced = true
@@ -181,7 +184,7 @@ extension LogLoader {
         where segment.nextOffset > log.durableOffset && segment.isOnDisk {
             try log.addToNextFlush([try segment.file()], of: segment)
         }
-        // The first flush syncs the active segment through its descriptor.
+        // Open the active segment's file, because the first flush syncs that file through its descriptor.
         if log.active.isOnDisk { _ = try log.active.file() }
         if recoveryPoint == .zero, case .present(hasMetadata: true) = log.state {
             log.flushState.isTopicIDUnsynced = true
@@ -212,8 +215,9 @@ extension LogLoader {
             let entries = try segment.transactionIndex.transactions()
             guard let claims = findings[segment.baseOffset]?.task.claims, claims.end.position > 0
             else {
-                // The manifest does not claim this segment, for example after a loss of the manifest or after an
-                // interrupted compaction. Only the batches can then confirm the index.
+                // The manifest has no digest with which to verify this segment's transaction index, for example after a
+                // loss of the manifest or after an interrupted compaction. Only a replay of the batches can then
+                // confirm the index.
                 return verifiesUnclaimedIndexes && canRebuildIndex(of: segment)
                     || entries.count < legacy.abortedCount(inSegmentAt: segment.baseOffset)
             }

@@ -48,7 +48,8 @@ struct LogLoader {
         let isManifestLost = contents.manifest == nil && hadManifest(names)
         if isManifestLost {
             log.recoveryReport.manifestDamage = contents.damage ?? "the file is missing or empty"
-            // Other replicas may exist, so recovery must not correct batches itself.
+            // The lost manifest recorded whether other replicas exist. Assume that they do, so that recovery leaves
+            // corrupt batches for a repair from another replica instead of correcting them itself.
             local.manifest.edit { $0.hasOtherReplicas = true }
         }
         let files = try removeLeftoverFiles(names)
@@ -83,7 +84,7 @@ struct LogLoader {
     private func hadManifest(_ names: [String]) -> Bool {
         guard history.expectsManifest, names.contains(where: { SegmentFileName($0)?.kind == .log })
         else { return false }
-        // A power failure before the log's first flush can leave a manifest file without a valid head.
+        // A power failure before the log's first flush can leave a manifest file without a valid header.
         let wasFlushed = max(history.recoveryPoint, salvage?.highWatermark ?? .zero) > .zero
         return wasFlushed || !names.contains(ManifestFile.name)
     }
@@ -104,7 +105,8 @@ struct LogLoader {
         evidence.wasCleanShutdown = history.wasCleanShutdown
         evidence.recoveryPoint =
             manifest == nil && head.isRecoveryPointStale ? .zero : history.recoveryPoint
-        // After a truncation, the checkpointed log start offset may be too high, so only the manifest's value counts.
+        // A generation above 0 means that the log was truncated. The checkpointed log start offset may then be too
+        // high, so only the manifest's value counts.
         let isCheckpointValid = head.generation == 0
         evidence.startOffset = max(
             head.startOffset, isCheckpointValid ? history.logStartOffset : .zero)
@@ -178,7 +180,7 @@ struct LogLoader {
             if isClaimed {
                 segment.recordsEnd = task.claims.end.offset
             } else if segment.recordsEnd < next {
-                // A segment that ends in corrupt bytes is left to the scrubber.
+                // If the segment ends in corrupt bytes, the background scrubber handles them later.
                 let end = try segment.findRecordsEnd()
                 guard end?.position ?? segment.size == segment.size else { return false }
                 segment.recordsEnd = end?.offset ?? next
@@ -254,11 +256,13 @@ struct LogLoader {
         }
     }
 
-    /// Sets the synced point and the loss in memory, once the remaining segments are known.
+    /// Restores two in-memory values once the remaining segments are known: the point up to which the log is synced,
+    /// and the record of lost data.
     private func restoreClaims(_ evidence: RecoveryEvidence, _ plan: RecoveryPlan) {
         let (stored, end) = (evidence.manifest, log.active.spans.end)
         log.loss = plan.loss?.merged(with: local.manifest.head.loss) ?? local.manifest.head.loss
-        // Only the logs that a broker loads at startup are compared with other replicas. Other logs accept their gaps.
+        // Only the logs that a broker loads at startup can have their offset gaps compared with other replicas. All
+        // other logs treat their gaps as valid.
         let unconfirmed = salvage?.repairsSegments == true ? plan.unconfirmedOffsets : nil
         local.unconfirmedOffsets = local.manifest.head.unconfirmedOffsets ?? unconfirmed
         // Without a manifest, the records before the first segment may be in tiered storage.

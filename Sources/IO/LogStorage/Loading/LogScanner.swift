@@ -4,8 +4,8 @@ internal import Ports
 internal import Records
 
 /// The verification of one segment during recovery. The scanner reads each batch, rebuilds the index entries and the
-/// spans, and describes what it finds. It never changes the contents of the segment file: the `RecoveryPlanner` decides
-/// what follows.
+/// manifest's description of the batches (`LogSpan`), and describes what it finds. It never changes the contents of the
+/// segment file: the `RecoveryPlanner` decides what follows.
 struct LogScanner {
     private typealias Field = RecordBatchHeader.FieldOffset
     private static let sectorBytes = 512
@@ -60,7 +60,8 @@ struct LogScanner {
             }
             break
         }
-        // The file may be shorter than the manifest claims, so end the spans where the scan has ended.
+        // The file may be shorter than the manifest records, so cut the segment's spans at the point where the scan has
+        // ended.
         segment.spans.truncate(to: point, removedDigest: nil)
         scan.end = point
         return scan
@@ -173,7 +174,8 @@ struct LogScanner {
         return try assessInvalidBytes(claim)
     }
 
-    /// Returns damage that ends at `position` and `offset`, or nil if these values contradict the segment or `claim`.
+    /// Returns damage that ends at `position` and `offset`. Returns nil if these values lie outside the segment, or
+    /// beyond `claim`, which is the run of batches that the manifest records as synced here.
     private func damage(upTo position: Int, _ offset: Offset, _ claim: LocatedSpan?) -> Fault? {
         guard offset > point.offset, isWithinSegment(offset),
             position <= claim?.end.position ?? position,
@@ -183,7 +185,8 @@ struct LogScanner {
             upTo: LogPoint(segment: segment.baseOffset, position: position, offset: offset))
     }
 
-    /// Returns the damage that extends to the end of `claim`, or nil if the file is shorter.
+    /// Returns damage that extends to the end of `claim`, a run of batches that the manifest records as synced. Returns
+    /// nil if the file is shorter.
     private func damage(upToEndOf claim: LocatedSpan?) -> Fault? {
         guard let claim, claim.end.position <= search.end else { return nil }
         return damage(upTo: claim.end.position, claim.end.offset, claim)
@@ -222,8 +225,8 @@ struct LogScanner {
             }
             return fault
         }
-        // A gap is recorded in the manifest before the batch after the gap is acknowledged. A batch after an unrecorded
-        // gap was therefore never acknowledged, and counts as a torn write.
+        // The log records an offset gap in its manifest file before the batch after the gap is acknowledged. A batch
+        // after an unrecorded gap was therefore never acknowledged, and counts as a torn write.
         if claim == nil, header.baseOffset > point.offset, header.nextOffset > task.gapEnd,
             header.nextOffset <= followingOffset ?? header.nextOffset
         {
@@ -312,8 +315,8 @@ struct LogScanner {
     /// Returns true if a power failure can explain the invalid batch: the file ends within the batch, or the bytes up
     /// to `end` include a part of a sector that was never written and therefore reads as zeros.
     ///
-    /// A zeroed sector counts even if a flipped bit can explain the batch too. In a batch of one megabyte, the CRC
-    /// points to a flipped bit for about one in 500 holes.
+    /// A zeroed sector counts even if a flipped bit can explain the batch too. That explanation can be a coincidence:
+    /// in a batch of one megabyte, about one in 500 zeroed sectors changes the CRC as a single flipped bit would.
     private func isTornWrite(
         _ repair: BatchHeaderRepair, _ patch: BatchHeaderRepair.Patch?, upTo end: Int
     ) throws(LogError) -> Bool {

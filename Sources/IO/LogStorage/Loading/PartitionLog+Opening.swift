@@ -12,7 +12,7 @@ extension PartitionLog {
     /// Blocks on disk I/O. After an unclean shutdown, this method reads all batches above the recovery point.
     /// - Parameters:
     ///   - topicID: the topic id that `partition.metadata` must contain, or nil to accept the stored id.
-    ///   - salvage: how recovery preserves corrupt data. Nil is for a copy whose records exist in another log.
+    ///   - salvage: how recovery preserves corrupt data. Pass nil for a copy whose records exist in another log.
     ///   - newID: the log ID for a log without a valid manifest. By default it is derived from `directory` and `now`.
     ///   - progress: called with the number of segments that remain to be opened or recovered.
     /// - Throws: `topicIDMismatch`, `oldFormat`, `midLogCorruption`, `missingRecords` or `.file`. Other corruption is

@@ -2,7 +2,8 @@ public import Model
 public import Ports
 
 /// The set of files to sync before a log's durable offset or recovery point can advance. The log's owner calls
-/// `writeTail`, and passes the request to the directory's flusher and then to `PartitionLog.flushCompleted`.
+/// `writeTail` to write the batches that are only in memory, and passes the request to the directory's flusher and then
+/// to `PartitionLog.flushCompleted`.
 public struct FlushRequest: Sendable {
     public let partition: TopicPartition
     /// The files to sync, which may have data that is not on disk yet.
@@ -20,26 +21,26 @@ public struct FlushRequest: Sendable {
     let directoryChanges: Int
     let parentChanges: Int
     let epochsChanged: Int
-    /// The span that the manifest may claim after the sync.
+    /// The last run of batches that the log's manifest file may record as synced after this flush.
     let lastSpan: LogSpan
     let manifest: ManifestFile.SyncRequest
     let journal: JournalProgress.Counts
-    /// The batches that must be written before the sync.
+    /// The batches that are only in memory, and must be written before the sync.
     var tail: SegmentSnapshot?
-    /// If true, `PartitionLog.flushCompleted` does not write the manifest's new claim. The owner must then perform the
-    /// log's `manifestUpdate`.
+    /// If true, `PartitionLog.flushCompleted` does not write the new synced position to the log's manifest file. The
+    /// owner must then perform the log's `manifestUpdate`.
     public var defersManifestWrite = false
 
     /// True if `writeTail` has batches to write.
     public var hasTail: Bool { tail?.isWritten == false }
 
-    /// Writes the log's tail on the calling thread. If this method throws, the request must not be completed, and the
-    /// log keeps its tail. Blocks on disk I/O.
+    /// Writes the log's in-memory batches (its tail) on the calling thread. If this method throws, the request must not
+    /// be completed, and the log keeps its tail. Blocks on disk I/O.
     public func writeTail() throws(FileError) {
         if let tail { try tail.writer.write(tail.tail) }
     }
 
-    /// Writes the tail, and syncs all files and paths on the calling thread. Blocks on disk I/O.
+    /// Writes the in-memory batches, and syncs all files and paths on the calling thread. Blocks on disk I/O.
     public func sync(on fileSystem: any FileSystem) throws(FileError) {
         try writeTail()
         for file in files { try file.sync() }
@@ -50,16 +51,17 @@ public struct FlushRequest: Sendable {
 /// Tracks the batches of a log whose only durable copy is in the journal.
 struct JournalProgress {
     struct Counts {
-        /// The number of commits that were prepared for the journal.
+        /// The number of times that the log has prepared batches for the journal (`JournalCommit`).
         var commits = 0
-        /// The number of failed appends. A power failure can restore their bytes until the segment is synced.
+        /// The number of failed appends whose bytes were truncated. Until the segment is synced, a power failure can
+        /// bring these bytes back.
         var undoneWrites = 0
     }
 
     var current = Counts()
-    /// The counts that a completed flush covers.
+    /// The values of `current` that the last completed flush has covered.
     private(set) var synced = Counts()
-    /// The end of the last commit that the journal has made durable in this generation.
+    /// The point up to which the journal has made batches durable since the log's last truncation.
     var durablePoint: LogPoint?
     /// The unsynced files of a log that was closed without a sync.
     var filesAtClose: [any File]?
@@ -79,7 +81,7 @@ struct FlushState {
     var generation = 0
     /// True if a log truncation may not have been synced yet, including one that a killed process left behind.
     var isTruncationUnsynced = false
-    /// The truncation for which the manifest has already withdrawn its claims.
+    /// The upcoming truncation that `prepareTruncation` has already recorded in the manifest file.
     var preparedTruncation: PreparedTruncation?
     /// True if the `partition.metadata` file may not have been synced yet, including one that a killed process wrote.
     var isTopicIDUnsynced = false

@@ -22,16 +22,16 @@ public struct LogSlice: Sendable {
     public let end: Offset
     /// The size of the slice in bytes, or 0 if there is nothing to read.
     public let count: Int
-    /// The contents of the segment, including its tail, or nil if the slice is empty.
+    /// The contents of the segment, including the batches that are only in memory, or nil if the slice is empty.
     public let file: (any File)?
 
     public var isEmpty: Bool { count == 0 }
 
-    /// True if some of the slice's batches were in the segment's tail at the time of the read.
+    /// True if some of the slice's batches were in the segment's in-memory tail at the time of the read.
     public var reachesTail: Bool { file is SegmentSnapshot }
 
-    /// Returns the chunks that send the slice in a response: a region of the file, followed by the batches that are only
-    /// in memory. `check` verifies data that is read from disk.
+    /// Returns the chunks that send the slice in a response: a region of the file, followed by the batches that are
+    /// only in memory. `check` verifies data that is read from disk.
     public func outgoingChunks(_ check: @autoclosure () -> FileRegionVerifier?) -> [OutgoingChunk] {
         guard let file, count > 0 else { return [] }
         let (begin, end) = (start.position, start.position + count)

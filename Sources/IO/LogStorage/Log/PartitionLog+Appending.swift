@@ -20,7 +20,8 @@ extension PartitionLog {
         if producers != nil, batch.hasProducerID {
             let producerValidation = try producerValidation(on: batch, origin, mustStartAtZero)
             if case .duplicate(let earlier) = producerValidation {
-                // Without a budget, the owner may acknowledge the earlier batch at once, so the file must have it.
+                // The original batch may still be only in memory. Without a `tailBudget`, the caller may acknowledge
+                // the duplicate before a sync, so write the original batch to the file first.
                 if tailBudget == nil { try writeTail() }
                 return .duplicate(of: earlier)
             }
@@ -144,8 +145,8 @@ extension PartitionLog {
                 try write(bytes[written..<written + runBytes], headers[run])
                 written += runBytes
                 try roll(before: header, now: now)
-                // Permit the gap again. A roll may flush the log, and the first flush after a truncation removes the
-                // manifest's permission for gaps above the log end offset.
+                // Record the offset gap in the manifest again. A roll may have flushed the log, and the first flush
+                // after a truncation makes the manifest forget the gaps above the log end offset.
                 if let endAfterGap { try permitGap(beforeBatchEndingAt: endAfterGap) }
                 run = index..<index
                 runBytes = 0
@@ -190,7 +191,7 @@ extension PartitionLog {
             }
         }
         flushState.bytesSinceSnapshot += bytes.count
-        // The write-back of a tail also writes the index entries.
+        // If the log has batches in memory, the background flush that writes them also writes the index entries.
         if !hasTail { active.writeIndexes() }
     }
 

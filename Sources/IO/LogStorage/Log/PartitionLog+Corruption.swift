@@ -36,7 +36,8 @@ extension PartitionLog {
     /// Returns true if the scanned segment is still part of the log and unchanged.
     public func containsSegment(_ scan: SegmentIntegrityScan) -> Bool { segment(of: scan) != nil }
 
-    /// Records that `scan` has found no corruption. The spans that it has computed replace unverified spans.
+    /// Records that `scan` has found no corruption. For batches that the manifest lists as unverified, the manifest
+    /// adopts the description that the scan has computed.
     public func segmentVerified(_ scan: SegmentIntegrityScan) throws(LogError) {
         guard !isClosed, let segment = segment(of: scan), segment.spans.hasUnverified,
             segment.damage.isEmpty, segment.baseOffset < local.syncedSpan.end.segment
@@ -87,7 +88,8 @@ extension PartitionLog {
     }
 
     /// Starts a repair. This method first flushes the log and stores the manifest, so that the manifest lists all
-    /// missing records and its synced point is not in a segment that the repair replaces. Blocks briefly on disk I/O.
+    /// missing records and the end of the data that it records as synced is not in a segment that the repair replaces.
+    /// Blocks briefly on disk I/O.
     func beginJob(_ task: any SegmentRewriteTask) throws(LogError) -> SegmentRewriteJob {
         try complete(prepareFlush())
         try local.storeManifest(by: .now)

@@ -134,8 +134,9 @@ extension Segment {
         try maxTimestamp < Timestamp(0) ? modificationTime() : maxTimestamp
     }
 
-    /// Returns the time since the file's last change. The age is zero while the segment has a tail, because the file is
-    /// about to change. This method does not write the tail, because retention must work on a full disk.
+    /// Returns the time since the file's last change. The age is zero while the segment has batches in memory, because
+    /// the file is about to change. This method does not write these batches, because retention must work on a full
+    /// disk.
     private func ageOfFile(at now: Timestamp) throws(LogError) -> Duration {
         buffered == nil ? now - (try modificationTime()) : .zero
     }

@@ -23,8 +23,8 @@ extension PartitionLog {
             flushState.isTopicIDUnsynced = true
             flushState.directoryChanges += 1
         }
-        // The metadata log needs a durable manifest at once. Without a manifest, recovery would treat the writes that a
-        // power failure has lost as damage.
+        // Sync the metadata log's manifest file at once. Without a manifest, recovery would mistake unsynced writes
+        // that a power failure has lost for damage.
         try local.storeManifest(by: partition == .metadata ? .now : .nextFlush)
         state = .present(hasMetadata: true)
     }
@@ -95,8 +95,8 @@ extension PartitionLog {
             // The rename must work on a full disk, because a deletion or a move may be the only way to free space.
             guard error.isNoSpace else { throw error }
         }
-        // Sync the directory now, because it may have a new segment file. The log's next write-back syncs its files,
-        // but cannot find the directory after the rename.
+        // Sync the directory now, because it may have a new segment file. The log's next background flush syncs the
+        // open files, but cannot find the directory after the rename.
         if flushState.journal.hasUnsyncedCommits,
             flushState.directorySynced < flushState.directoryChanges
         {
@@ -119,13 +119,15 @@ extension PartitionLog {
     }
 
     /// Closes a deleted or replaced log without syncing it, after its directory was renamed. If a full disk has
-    /// prevented the write of the tail, the log drops its tail, so that its open file does not keep disk space in use.
+    /// prevented the write of the in-memory batches, the log drops them, so that its open file does not keep disk space
+    /// in use.
     public func closeWithoutSync() {
         active.discardTail()
         closeKeepingTail()
     }
 
-    /// Closes the log without syncing it. The next write-back writes a tail for which the disk had no space.
+    /// Closes the log without syncing it. If the disk had no space for the in-memory batches, the log keeps them, and
+    /// the next background flush writes them.
     private func closeKeepingTail() {
         local.manifest.endDeferredWrites()
         if flushState.journal.hasUnsyncedCommits, !isClosed {
@@ -133,7 +135,7 @@ extension PartitionLog {
         }
         for segment in segments { segment.release() }
         state = .closed
-        // A flush that is still in flight must not write a manifest at the old path.
+        // Invalidate the flushes in flight, so that their completion does not write a manifest file at the old path.
         flushState.generation += 1
     }
 }

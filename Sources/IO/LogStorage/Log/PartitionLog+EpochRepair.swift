@@ -39,7 +39,7 @@ extension PartitionLog {
         return true
     }
 
-    /// Durably withdraws the manifest's claims about the epochs of the batches from a position on.
+    /// Durably removes the leader epochs that the manifest file records for the batches from `position` in `first` on.
     private func forgetSpans(from first: Segment, at position: Int, _ offset: Offset)
         throws(LogError)
     {

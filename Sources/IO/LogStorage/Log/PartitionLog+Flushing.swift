@@ -34,8 +34,8 @@ extension PartitionLog {
         if let failure = flushState.manifestFailure { throw failure }
         local.manifest.checkPresence()
         // Update the manifest's start offset, with two exceptions. The start offset of the metadata log follows from
-        // its snapshots. A log with unconfirmed gaps may have lost its first segment, and only the earlier start offset
-        // shows that.
+        // its snapshots. A log with unconfirmed gaps may have lost its first segment, and the old start offset in the
+        // manifest is the only evidence of that loss.
         if partition != .metadata, !needsGapConfirmation {
             local.manifest.edit { $0.startOffset = earliestOffset }
         }
@@ -130,7 +130,7 @@ extension PartitionLog {
     /// Syncs the flush request's files and applies the result. Blocks on disk I/O.
     func complete(_ request: FlushRequest?) throws(LogError) {
         guard let request else { return }
-        // A full disk is no sync failure here, because the log keeps its tail.
+        // Do not report a full disk as a failed sync, because the unwritten batches stay in memory for another attempt.
         try onDisk { () throws(FileError) in try request.writeTail() }
         try syncing { () throws(FileError) in try request.sync(on: fileSystem) }
         flushCompleted(request)

@@ -3,7 +3,8 @@ internal import Journaling
 internal import Model
 public import Ports
 
-/// The range of batches that a log has appended since its last commit, and that the journal must copy.
+/// The batches that a log has appended since it last made its appends durable. The journal makes these batches durable
+/// by writing and syncing a copy.
 public struct JournalCommit: Sendable {
     /// The size in bytes of the entries that `PartitionLog.encode` writes for this commit.
     public let encodedSize: Int
@@ -13,13 +14,14 @@ public struct JournalCommit: Sendable {
     let generation: Int
 }
 
-/// Commits through the journal of the log directory (decision 0346).
+/// The methods that *commit* appends, which means to make them durable, through the log directory's journal (decision
+/// 0346).
 ///
 /// A journaled commit advances the durable offset, but leaves the segment files unwritten or unsynced. The journal may
 /// release the commit's entries once a later flush has written and synced those files.
 extension PartitionLog {
-    /// True if the log has changes that the journal cannot make durable. A journal replay restores only batches. It
-    /// needs a durable directory and a durable manifest, and it cannot repeat a truncation.
+    /// True if the log has changes that the journal cannot make durable. A journal replay restores only batches. The
+    /// replay needs the log's directory and manifest file to be durable, and it cannot repeat a truncation.
     private var needsFlush: Bool {
         let progress = flushState.journal
         return flushState.isTruncationUnsynced || flushState.isTopicIDUnsynced
@@ -28,7 +30,7 @@ extension PartitionLog {
             || local.manifest.needsSync || !local.manifest.isDurable
     }
 
-    /// True if a commit has nothing to make durable. The segment files may still be unsynced.
+    /// True if all changes are durable, in the log's files or in the journal. The segment files may still be unsynced.
     public var isCommitted: Bool { durableOffset == logEndOffset && !needsFlush }
 
     /// The point up to which a flush or the journal has made the batches durable.
@@ -38,8 +40,8 @@ extension PartitionLog {
         return synced.precedes(journaled) ? journaled : synced
     }
 
-    /// Returns the commit that makes all appends so far durable, or nil if the owner must use `prepareFlush` instead.
-    /// The owner must not have another commit of this log in flight.
+    /// Returns the batches that the journal must copy to make all appends so far durable, or nil if the owner must use
+    /// `prepareFlush` instead. The owner must not have another `JournalCommit` of this log in flight.
     public func prepareJournaledCommit() -> JournalCommit? {
         let start = committedPoint
         guard isOnDisk, let topicID, start.offset == durableOffset, durableOffset < logEndOffset,
@@ -72,7 +74,8 @@ extension PartitionLog {
             partition: partition)
         try forEachSegment(from: commit.start) { segment, from throws(LogError) in
             guard from.position < segment.size else { return }
-            // The batches are in the tail, or were just written to the page cache.
+            // The batches are still in memory, or were just written to the page cache, so this read needs no disk
+            // access.
             let batches = try segment.bytes(in: from.position..<segment.size)
             JournalEntry(
                 source: source, segment: from.segment, position: from.position,
@@ -94,7 +97,8 @@ extension PartitionLog {
         }
     }
 
-    /// Records that the journal has synced the commit. A commit from before a truncation is ignored.
+    /// Records that the journal has made the batches of `commit` durable. Does nothing if the log was truncated since
+    /// `commit` was prepared.
     public func journaledCommitCompleted(_ commit: JournalCommit) {
         guard commit.generation == flushState.generation else { return }
         flushState.journal.durablePoint = commit.end
@@ -106,15 +110,16 @@ extension PartitionLog {
     /// True if the journal may have the only durable copy of some batches.
     public var hasUnsyncedCommits: Bool { flushState.journal.hasUnsyncedCommits }
 
-    /// Returns the flush after which the journal may release all commits that this log has prepared. Returns nil if no
-    /// flush is needed, or if the log was closed without keeping its unsynced files open. The flush also works after
-    /// the log's directory was renamed.
+    /// Returns the flush after which the journal may release all of this log's entries so far. Returns nil if no flush
+    /// is needed, or if the log was closed without keeping its unsynced files open. The flush also works after the
+    /// log's directory was renamed.
     public func prepareWriteBack() -> FlushRequest? {
         guard hasUnsyncedCommits else { return nil }
         guard isClosed else {
             var request = prepareFlush()
-            // Keyed traffic fills the index buffers of all logs at the same time. The paced flush syncs the index
-            // files, because the kernel would otherwise write all these files in one burst.
+            // With keyed records, all partitions grow at the same rate and fill their index buffers at the same time.
+            // Sync the index files in this rate-limited flush, because the kernel would otherwise write all of them in
+            // one burst.
             request?.files += active.writeIndexes(forSync: true)
             return request
         }
@@ -125,8 +130,8 @@ extension PartitionLog {
         return request
     }
 
-    /// Writes the tail, and flushes the log if the journal has the only durable copy of some batches. Call this before
-    /// a new generation cancels the log's entries. Blocks on disk I/O.
+    /// Writes the in-memory batches, and flushes the log if the journal has the only durable copy of some batches. Call
+    /// this before a truncation, which cancels all of the log's journal entries. Blocks on disk I/O.
     func syncJournaledBatches() throws(LogError) {
         try writeTail()
         if flushState.journal.hasUnsyncedCommits { try complete(prepareFlush()) }
@@ -140,13 +145,13 @@ extension PartitionLog {
     }
 }
 
-/// The write of a manifest's new claim, which any thread can perform.
+/// A pending write that records a completed flush in the log's manifest file. Any thread can perform the write.
 public struct ManifestUpdate: Sendable {
     let manifest: ManifestFile
     let directory: String
 
-    /// Writes the claim, unless the log has written its manifest or was renamed since the flush. Returns the sync of
-    /// the manifest, or nil if its head is durable. Blocks on disk I/O.
+    /// Writes the manifest file, unless the log has written that file itself or was renamed since the flush. Returns
+    /// the sync that must follow, or nil if the manifest is already durable. Blocks on disk I/O.
     public func write() throws(LogError) -> ManifestSync? {
         try manifest.writeDeferredHead()
         return prepareSync()
@@ -161,7 +166,7 @@ public struct ManifestUpdate: Sendable {
     }
 }
 
-/// A sync of a log's manifest without its segments.
+/// A sync of only a log's manifest file, without the log's segments.
 public struct ManifestSync: Sendable {
     let manifest: ManifestFile
     let request: ManifestFile.SyncRequest

@@ -6,7 +6,8 @@ extension PartitionLog {
     /// The name of the manifest file in a log's directory.
     public static let manifestName = ManifestFile.name
 
-    /// The head of the manifest as it is in memory, with the log ID and the generation.
+    /// The in-memory copy of the manifest's fixed-size part, with the log ID and the number of truncations
+    /// (`generation`).
     public var manifestHead: ManifestHead { local.manifest.head }
 
     // MARK: Health
@@ -38,13 +39,14 @@ extension PartitionLog {
         return health
     }
 
-    /// The source of `health.isRepairedByRebuild`, which the log's owner maintains.
+    /// The value that `health.isRepairedByRebuild` reports. The log's owner sets this value.
     public var isRepairedByRebuild: Bool {
         get { local.isRepairedByRebuild }
         set { local.isRepairedByRebuild = newValue }
     }
 
-    /// The source of `health.corruptRanges`, which the log's owner maintains. Reading it does not examine the segments.
+    /// The value that `health.corruptRanges` reports. The log's owner sets this value. Reading it does not examine the
+    /// segments.
     public var corruptRanges: [CorruptRange] {
         get { local.corruptRanges }
         set { local.corruptRanges = newValue }
@@ -112,8 +114,8 @@ extension PartitionLog {
         if isOnDisk { try local.storeManifestIfPossible(by: .nextCheckpoint) }
     }
 
-    /// Records the log directory whose journal this log uses. The next commit makes the change durable, so that a
-    /// startup can notice that the log was moved away from that journal.
+    /// Records the log directory whose journal this log uses. The log's next sync makes the change durable. A later
+    /// startup can then detect that the log was moved to another directory without its journal.
     public func setJournalDirectory(_ directory: DirectoryID) throws(LogError) {
         guard local.manifest.head.journalDirectory != directory else { return }
         local.manifest.edit { $0.journalDirectory = directory }
@@ -122,7 +124,8 @@ extension PartitionLog {
 
     // MARK: The start offset
 
-    /// The value of `earliestOffset` without the changes that `persistLogStart` has recorded but no flush has synced.
+    /// The log start offset that would survive a power failure: `earliestOffset` without the changes that no flush has
+    /// synced yet.
     public var durableLogStartOffset: Offset {
         guard !flushState.logStartChanges.isEmpty else { return earliestOffset }
         let synced = local.manifest.syncedWrite
@@ -196,9 +199,9 @@ extension PartitionLog {
 
     /// Permits an offset gap before the batch that ends at `end`. Call this before the batch is written.
     ///
-    /// The manifest records the permission, and the flush of the batch makes it durable. The permission for a log's
-    /// first gap is synced at once, which blocks on disk I/O. Recovery can therefore treat every gap as damage in a log
-    /// whose manifest permits no gap.
+    /// The manifest file records that the gap is valid, and the flush of the batch makes that record durable. For a
+    /// log's first gap, this method syncs the manifest at once, which blocks on disk I/O. If a manifest records no gap,
+    /// recovery can therefore treat every gap as damage.
     func permitGap(beforeBatchEndingAt end: Offset) throws(LogError) {
         try ensureFilesExist()
         let previous = local.manifest.head.gapEnd
@@ -211,8 +214,8 @@ extension PartitionLog {
         }
     }
 
-    /// Removes the manifest's permission for gaps above the log end offset, so that the permission cannot hide damage
-    /// in new batches. Call this only after the truncation of the old batches is durable.
+    /// Makes the manifest stop accepting offset gaps above the log end offset, so that recovery does not mistake damage
+    /// in new batches for a valid gap. Call this only after the truncation of the old batches is durable.
     func limitGapsToLogEnd() {
         local.manifest.edit { head in
             (head.gapEnd, head.unlistedEnd) = (
@@ -230,7 +233,8 @@ extension PartitionLog {
             base > logEndOffset || !local.manifest.isDurable
                 || head.unlistedEnd >= base && active.size > 0
         else { return }
-        // Recovery accepts every gap below `unlistedEnd`, and would overlook lost batches there. Sync those batches.
+        // Sync the batches first. Recovery accepts every offset gap below `unlistedEnd`, so it would not notice if a
+        // power failure removed batches there.
         if head.unlistedEnd >= base { try complete(prepareFlush()) }
         if base > logEndOffset { local.manifest.edit { $0.unlistedEnd = base } }
         try local.storeManifestIfPossible(by: .now)

@@ -83,7 +83,8 @@ extension PartitionLog {
         defer { segment.release() }
         try segment.openSealed(nextOffset: old.nextOffset, configuration)
         segment.spans = old.spans
-        // Only the partial batch at the end is removed. The scrubber finds corrupt batches before it.
+        // Remove only the partial batch at the end of the segment. The background scrubber finds any earlier corrupt
+        // batches.
         let last =
             try segment.findRecordsEnd() ?? (
                 min(segment.recordsEnd, old.nextOffset - 1), segment.size

@@ -70,7 +70,8 @@ extension PartitionLog {
         if base > logEndOffset {
             // Even an empty segment needs its file, whose name records where the gap starts.
             try createSegmentFile(closed)
-            // Recovery accepts the gap once the manifest permits it, so the earlier batches must be durable first.
+            // Sync the earlier batches before the manifest records the offset gap as valid. Recovery could otherwise
+            // mistake their loss for a part of the gap.
             try complete(prepareFlush())
         }
         try storeManifestBeforeRoll(to: base)

@@ -3,8 +3,9 @@ public import Model
 internal import Ports
 internal import Records
 
-/// Appends to a log whose leader epoch checkpoint must match its batches whenever the process ends (decision 0508).
-/// Apache Kafka opens the metadata log before a guard can stop it.
+/// Appends to a log whose leader epoch checkpoint must match its batches whenever the process ends (decision 0508). The
+/// metadata log needs this guarantee, because Apache Kafka opens that log before the `KafkaGuard` subdirectory stops
+/// Kafka's startup.
 extension PartitionLog {
     /// Like `append(replicated:now:)`, but first replaces the leader epoch checkpoint if that file would not describe
     /// the new batches. The next checkpoint syncs the file. A sync in this method would block the Raft driver, and
@@ -23,8 +24,8 @@ extension PartitionLog {
             try ensureFilesExist()
             let file = LeaderEpochFile(in: directory, on: fileSystem)
             if try file.file.read() != LeaderEpochFile.render(next.entries) {
-                // The file stays unsaved until a checkpoint syncs it. If the append fails, the next append therefore
-                // compares the file again.
+                // Mark the epochs as changed until a checkpoint syncs the file. If this append fails, the next append
+                // then checks the file again.
                 flushState.epochsChanged += 1
                 try onDisk { () throws(FileError) in try file.write(next.entries, isDurable: false)
                 }

@@ -9,7 +9,7 @@ extension PartitionLog {
         try checkOpen()
         guard offset < logEndOffset else { return nil }
         guard offset >= segments[0].baseOffset else { return wholeLog }
-        // The copy reads the segment's file by its path.
+        // Write the in-memory batches first, because the copy task reads the segment's file by its path.
         try writeTail()
         let index = segmentIndex(for: offset)
         let segment = segments[index]

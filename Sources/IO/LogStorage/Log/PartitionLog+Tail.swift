@@ -3,7 +3,8 @@ internal import Journaling
 internal import Model
 internal import Ports
 
-/// The small batches that a log keeps in memory, while the journal makes them durable (decision 0509).
+/// The log's *tail*: the newest small batches, which stay in memory until a flush writes them to the segment. The
+/// journal makes these batches durable in the meantime (decision 0509).
 extension PartitionLog {
     /// True if the active segment's file may lack the newest batches.
     public var hasTail: Bool { active.buffered != nil }
@@ -11,15 +12,16 @@ extension PartitionLog {
     /// True if the end of the process could lose batches, because they are neither in a file nor durable.
     public var hasUncommittedTail: Bool { hasTail && durableOffset < logEndOffset }
 
-    /// True if the owner must flush the log at once, so that its tail does not reach its size limit.
+    /// True if the owner must flush the log at once, so that its in-memory tail does not reach its size limit.
     public var hasLargeTail: Bool { active.hasLargeTail }
 
-    /// The bytes of the tail, for external invariant checkers. Each element has whole batches.
+    /// The bytes of the in-memory tail, for external invariant checkers. Each element has whole batches.
     public var tailPieces: [SharedBytes] {
         active.buffered?.tail.pieces(in: 0..<active.size) ?? []
     }
 
-    /// Writes the tail to the active segment's file. If this method throws, the tail stays. Blocks on disk I/O.
+    /// Writes the in-memory tail to the active segment's file. If this method throws, the tail stays. Blocks on disk
+    /// I/O.
     public func writeTail() throws(LogError) { try active.writeTail() }
 
     /// Frees the batches that `request.writeTail` has written, both in this log and in `request`. Call this before the
@@ -29,7 +31,8 @@ extension PartitionLog {
         active.trimTail()
     }
 
-    /// Returns `tailBudget` if the next commit can still use the journal after an append of `count` bytes.
+    /// Returns `tailBudget` if an append of `count` bytes may stay in memory, and nil otherwise. The batches that are
+    /// not durable yet must remain small enough for the journal, and file descriptors must not be scarce.
     func tailBudget(forAppending count: Int) -> TailBudget? {
         guard let tailBudget, fileSystem.descriptorPressure == .ample else { return nil }
         let (committed, segment) = (committedPoint, active)

@@ -28,7 +28,8 @@ extension PartitionLog {
             var table = try producerState(before: segment, from: earlier, now: now)
             let aborted = try replay(segment, into: &table)
             earlier = table
-            // Keep the digests of a damaged segment, so that the next startup sees a mismatch and finds the damage.
+            // Update the manifest's digests of the aborted transactions only for an intact segment. For a damaged
+            // segment, the old digests make the next startup see a mismatch and find the damage again.
             if segment.damage.isEmpty { segment.spans.setAborted(aborted) }
             if isValid, try segment.transactionIndex.transactions() == aborted { continue }
             try segment.transactionIndex.replace(with: aborted)

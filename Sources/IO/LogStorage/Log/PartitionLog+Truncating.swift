@@ -9,20 +9,24 @@ internal import Records
 /// after the truncation. The owner must therefore write the checkpoint before the next append
 /// (`isRecoveryPointLowered`). Partitions that are truncated together share one write.
 ///
-/// The manifest withdraws its claims before any file changes. It also records that the checkpointed recovery point is
-/// stale, because startup would otherwise conclude that the broker has lost synced data.
+/// Before any segment changes, the manifest file stops listing the removed batches as synced. The manifest also records
+/// that the checkpointed recovery point is stale, because startup would otherwise conclude that the broker has lost
+/// synced data.
 extension PartitionLog {
-    /// Withdraws the manifest's claims for a truncation to `offset`, but leaves the sync to the caller. If the log stays
-    /// unchanged until that sync has completed, `truncate` need not sync the manifest. The caller should first perform
-    /// `prepareWriteBack`, because this method otherwise syncs the segments on the calling thread.
+    /// Prepares a truncation to `offset`: the manifest file stops listing the batches from `offset` on as synced. The
+    /// caller must sync the manifest. If the log stays unchanged until that sync has completed, `truncate` need not
+    /// sync the manifest. The caller should first perform `prepareWriteBack`, because this method otherwise syncs the
+    /// segments on the calling thread.
     ///
-    /// The log keeps its records. If the truncation does not follow, the next flush claims these records again.
+    /// The log keeps its records. If the truncation does not follow, the next flush lists these records in the manifest
+    /// again.
     ///
     /// - Returns: The sync, or nil if `truncate` has to do all the work.
     public func prepareTruncation(to offset: Offset) throws(LogError) -> ManifestSync? {
         guard isOnDisk, offset < logEndOffset, offset >= segments[0].baseOffset else { return nil }
         let span = try remainingSpans(afterTruncatingTo: offset).spans.last
-        // A lower start offset in the manifest would bring back deleted records if the truncation did not follow.
+        // Skip the preparation if it would lower the manifest's start offset. Deleted records would reappear if the
+        // truncation then did not happen.
         guard span.end.offset >= logStartOffset else { return nil }
         try endCleaning()
         try withdrawClaims(after: span, lowersStart: true, by: .nextFlush)
@@ -30,7 +34,8 @@ extension PartitionLog {
         return ManifestUpdate(manifest: local.manifest, directory: directory).prepareSync()
     }
 
-    /// Returns the point at which a truncation to `offset` ends the log, and the spans that remain in that segment.
+    /// Returns the point at which a truncation to `offset` ends the log, and the manifest's description of the batches
+    /// that remain in that segment.
     private func remainingSpans(afterTruncatingTo offset: Offset) throws(LogError) -> (
         point: LogPoint, spans: SegmentSpans
     ) {
@@ -143,8 +148,8 @@ extension PartitionLog {
         try syncDirectory()
     }
 
-    /// Withdraws the claims on everything after `span`, unless `prepareTruncation` has already done so durably. Blocks
-    /// on disk I/O.
+    /// Durably records in the manifest file that nothing after `span` is synced, unless `prepareTruncation` has already
+    /// done so. Blocks on disk I/O.
     private func withdrawClaims(
         after span: LogSpan, lowersStart: Bool, by deadline: ManifestFile.Deadline = .now
     ) throws(LogError) {
@@ -157,7 +162,7 @@ extension PartitionLog {
             }
             if lowersStart { head.startOffset = min(head.startOffset, end) }
         }
-        // A flush that is in flight must not claim the removed batches again.
+        // Invalidate the flushes in flight, so that their completion does not record the removed batches as synced.
         flushState.generation += 1
         let isWithdrawn =
             flushState.preparedTruncation.take() == PreparedTruncation(of: self, after: span)
@@ -199,8 +204,8 @@ extension PartitionLog {
     }
 }
 
-/// The state of a log whose manifest has withdrawn the claims for a truncation. A later append or journaled commit
-/// changes this state, and the truncation must then start another generation.
+/// The state of a log at the time of `prepareTruncation`. If a later append or journal write changes this state, the
+/// preparation is outdated, and the truncation must update and sync the manifest file again.
 struct PreparedTruncation: Equatable {
     let end: LogPoint
     let logEndOffset: Offset

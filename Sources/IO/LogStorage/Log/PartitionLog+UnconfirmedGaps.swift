@@ -1,7 +1,8 @@
 public import Model
 
-/// The offset gaps of a log that recovery has adopted without a manifest (docs/design/storage.md). The log's owner
-/// compares these gaps with another replica, and then confirms them or marks them as missing records.
+/// The offset gaps of a log that was opened without a manifest file (docs/design/storage.md). Such a gap may come from
+/// compaction or from a lost segment. The log's owner compares these gaps with another replica, and then confirms them
+/// or marks them as missing records.
 extension PartitionLog {
     /// True until `confirmGaps` is called. Reading this value does not examine the segments.
     public var needsGapConfirmation: Bool { local.unconfirmedOffsets != nil }

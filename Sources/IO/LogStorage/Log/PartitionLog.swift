@@ -17,8 +17,8 @@ internal import Records
 /// - `durableOffset`: the batches below it survive a power failure.
 /// - `logEndOffset`: the next offset to write.
 ///
-/// Writes use group commit. `append` writes to the page cache, or keeps small batches in the active segment's tail.
-/// `prepareFlush` returns the tail to write and the files to sync, the owner does that on other threads, and
+/// Writes use group commit. `append` writes to the page cache, or keeps small batches in the active segment's in-memory
+/// tail. `prepareFlush` returns the tail to write and the files to sync, the owner does that on other threads, and
 /// `flushCompleted` advances the durable offset.
 ///
 /// The directory and its files are created lazily by the first append.
@@ -32,8 +32,8 @@ public final class PartitionLog {
         didSet { producers?.expiration = configuration.producerExpiration }
     }
 
-    /// The budget in which the next appends may keep their batches in memory, or nil if they must be written at once.
-    /// The owner may acknowledge such batches only when they are durable, and must commit them.
+    /// The memory budget in which the next appends may keep their batches, or nil if the batches must be written at
+    /// once. The owner must make such batches durable, through the journal or a flush, before it acknowledges them.
     public var tailBudget: TailBudget?
 
     /// The segments and the manifest.

@@ -6,7 +6,7 @@ internal import Records
 ///
 /// The bytes may arrive in several pieces. The check therefore compares each base offset with the end of the preceding
 /// batch and with the end of the response. `PartitionLog.read` has already verified the offset of the first batch and
-/// the digests of the sparse spans.
+/// the digests that cover batches with offset gaps.
 public struct ReadCheck: Sendable {
     public enum Outcome: Hashable, Sendable {
         /// The complete batches are valid. The value is their total size in bytes.
@@ -17,7 +17,7 @@ public struct ReadCheck: Sendable {
 
     private let offsets: Range<Offset>
     private let epochs: LeaderEpochCache
-    /// The offset ranges of the spans that may have gaps.
+    /// The offset ranges in which gaps between batches may be valid, for example after compaction.
     private var sparseRanges: [Range<Offset>] = []
 
     init(_ slice: LogSlice, in spans: SegmentSpans, epochs: LeaderEpochCache) {

@@ -33,7 +33,8 @@ struct LegacyMarkers {
         values(kind, count: 2).map { $0[0]..<max($0[0], $0[1]) }
     }
 
-    /// The offsets of the sealed segments that were synced. A power failure may have left two such markers.
+    /// The offsets of the sealed segments that were synced. After a power failure, two marker files may record such a
+    /// range.
     var syncedSegments: Range<Offset>? {
         let all = ranges("segments")
         return all.first.map { all.reduce($0) { $0.clamped(to: $1) } }
@@ -47,7 +48,7 @@ struct LegacyMarkers {
         values("aborted", count: 2).filter { $0[0] == base }.map { $0[1].rawValue }.max() ?? 0
     }
 
-    /// Copies the remaining values into the head of a new manifest.
+    /// Copies the other values of the marker files into `head`, the fixed-size part of a new manifest.
     func convert(into head: inout ManifestHead) {
         head.startOffset = values("start", count: 1).reduce(head.startOffset) { max($0, $1[0]) }
         head.gapEnd = values("compacted", count: 1).reduce(head.gapEnd) { max($0, $1[0]) }

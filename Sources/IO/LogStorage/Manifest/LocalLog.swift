@@ -3,8 +3,9 @@ internal import Ports
 
 /// The segments of a log and the manifest that describes them (Kafka's `LocalLog`).
 ///
-/// This class keeps the manifest's claims true: it claims the segments only up to `syncedSpan`, and its `withdraw`
-/// methods must be called before claimed bytes are changed or removed.
+/// The manifest file *claims* bytes, which means that it records them as synced, so that recovery can detect their
+/// loss. This class claims the segments only up to `syncedSpan`. Its `withdraw` methods remove claims, and must be
+/// called before claimed bytes are changed or removed.
 final class LocalLog {
     let directory: String
     let fileSystem: any FileSystem
@@ -12,14 +13,15 @@ final class LocalLog {
 
     /// The segments in ascending order of base offset. The list is never empty, and ends with the active segment.
     var segments: [Segment]
-    /// The last span up to which the segment files are synced. Later appends may have extended the segment's own copy
-    /// of this span.
+    /// The last run of batches that is synced in the segment files. This value is a copy: later appends may have
+    /// extended the same span in the segment.
     var syncedSpan: LogSpan
-    /// The loss that the manifest stores.
+    /// The data loss that the manifest file records for this log, if any.
     var loss: ReplicaHealth.Loss? {
         didSet { manifest.edit { $0.loss = loss } }
     }
-    /// The offset range that contains unconfirmed gaps. The manifest stores this value.
+    /// The offset range that contains gaps that no other replica has confirmed as valid yet. The manifest stores this
+    /// value.
     var unconfirmedOffsets: Range<Offset>? {
         didSet { manifest.edit { $0.unconfirmedOffsets = unconfirmedOffsets } }
     }
@@ -27,7 +29,8 @@ final class LocalLog {
     var corruptRanges: [CorruptRange] = []
     /// True if a rebuild of the log is to repair the `corruptRanges`.
     var isRepairedByRebuild = false
-    /// The marker files of an earlier version, until a durable manifest has replaced them.
+    /// The names of the `LegacyMarkers` files of an earlier Martlet version, until a durable manifest has replaced
+    /// them.
     var legacyMarkers: [String] = []
 
     init(in directory: String, id: LogIdentity, on fileSystem: any FileSystem, now: Timestamp) {
@@ -63,7 +66,8 @@ final class LocalLog {
         manifest.claim(upTo: syncedSpan) { spans(after: $0, before: syncedSpan.end) }
     }
 
-    /// Writes the head with the current claims and all edits. Returns the sequence number of the write.
+    /// Writes the manifest file's head, with the current synced position and all pending edits. Returns the sequence
+    /// number of the write.
     @discardableResult
     func storeManifest(by deadline: ManifestFile.Deadline) throws(LogError) -> UInt64 {
         try manifest.store(by: deadline, claim: claim)
@@ -99,14 +103,14 @@ final class LocalLog {
         }
     }
 
-    /// Claims the segments up to `span` after a flush. The caller must then store the manifest.
+    /// Records in memory that a flush has synced the segments up to `span`. The caller must then store the manifest.
     func flushCompleted(upTo span: LogSpan, _ request: ManifestFile.SyncRequest) {
         if syncedSpan.end.precedes(span.end) { syncedSpan = span }
         manifest.syncCompleted(request, claim: claim)
     }
 
-    /// Updates the claims after segments were replaced or lost, or after their spans have changed. The next flush
-    /// stores the claims.
+    /// Updates the manifest's list of synced batches after segments were replaced or lost, or after their spans have
+    /// changed. The next flush stores the list.
     ///
     /// - Parameter offsets: The offsets of the segments whose files have changed, if any.
     func spansChanged(in offsets: Range<Offset>? = nil) {
@@ -118,7 +122,8 @@ final class LocalLog {
         }
         manifest.abandonBody(isOutdated: true)
         manifest.editSpans { manifest in
-            // Take all spans of the body's last segment from memory, so that old and new spans are not mixed.
+            // The stored manifest body may describe only the first part of its last segment. Replace all spans of that
+            // segment with the spans in memory, so that old and new spans are not mixed.
             let segment = manifest.bodyEnd?.segment
             manifest.removeBodySpans { $0.end.segment == segment }
             claim(in: &manifest)
@@ -127,7 +132,8 @@ final class LocalLog {
 
     // MARK: Withdrawing
 
-    /// Withdraws the claims after `span`, and starts a new generation. Both must be durable before a truncation.
+    /// Records in the manifest that nothing after `span` is synced, and increments the log's generation, which cancels
+    /// the log's journal entries. Both changes must be durable before a truncation.
     ///
     /// - Parameter oldEnd: The log end offset before the truncation.
     func withdraw(after span: LogSpan, oldEnd: Offset, by deadline: ManifestFile.Deadline = .now)
@@ -137,7 +143,8 @@ final class LocalLog {
         let removed = segments[segmentIndex(for: span.end.segment)...]
         manifest.edit { head in
             head.generation += 1
-            // After a crash the removed batches may still exist, and their gaps must not look like damage.
+            // After a crash the removed batches may still exist, and recovery must not mistake their offset gaps for
+            // damage.
             if removed.contains(where: \.mayHaveGaps) {
                 head.unlistedEnd = max(head.unlistedEnd, oldEnd)
             }
@@ -158,8 +165,8 @@ final class LocalLog {
         }
     }
 
-    /// Drops the first `count` segments and withdraws their claims. The manifest must be synced before their files are
-    /// removed. If this method throws, the segments are still in the log.
+    /// Drops the first `count` segments from the log and from the manifest. The manifest must be synced before their
+    /// files are removed. If this method throws, the segments are still in the log.
     func removeFirstSegments(_ count: Int) throws(LogError) -> [Segment] {
         let removed = Array(segments.prefix(count))
         segments.removeFirst(count)
@@ -174,8 +181,8 @@ final class LocalLog {
         return removed
     }
 
-    /// Writes a head that claims less than before. Removing records must work on a full disk, so the whole manifest is
-    /// discarded if the head cannot be overwritten.
+    /// Writes the manifest after a change that makes it list fewer synced batches. Removing records must work on a full
+    /// disk, so the manifest file is emptied if its head cannot be overwritten.
     func storeWithdrawal(by deadline: ManifestFile.Deadline) throws(LogError) {
         manifest.abandonBody()
         try removeLegacyMarkers()
@@ -187,7 +194,7 @@ final class LocalLog {
         }
     }
 
-    /// Durably removes the marker files of an earlier version.
+    /// Durably removes the `LegacyMarkers` files of an earlier Martlet version.
     func removeLegacyMarkers() throws(LogError) {
         guard !legacyMarkers.isEmpty else { return }
         for name in legacyMarkers {

@@ -3,13 +3,15 @@ internal import Model
 public import Ports
 internal import Synchronization
 
-/// The manifest of one log, and the file that stores it (decision 0300).
+/// The manifest of one log, and the file that stores it (decision 0300). The manifest lists the batches that the log
+/// has synced, so that recovery can detect lost data.
 ///
-/// The file starts with the head, which is a `ProtectedBlock` and is overwritten in place. A new body is written to an
-/// unused part of the file, and the head refers to the new body only after a sync. The file is opened for each write,
-/// so this class holds no file descriptor. The writes are numbered in ascending order.
+/// The file starts with the fixed-size *head*, which is a `ProtectedBlock` and is overwritten in place. The *body*
+/// lists the older batches. A new body is written to an unused part of the file, and the head refers to the new body
+/// only after a sync. The file is opened for each write, so this class holds no file descriptor. The writes are
+/// numbered in ascending order.
 ///
-/// The log's event loop makes all changes, except that a compaction calls `beginSwap` and a write-back calls
+/// The log's event loop makes all changes, except that a compaction calls `beginSwap` and a background flush calls
 /// `writeDeferredHead`, each on its own thread.
 final class ManifestFile: Sendable {
     /// The name of the file. Apache Kafka removes files with this suffix when it loads a log, so a manifest can never
@@ -25,7 +27,7 @@ final class ManifestFile: Sendable {
 
     /// The part of a flush request that concerns the manifest.
     struct SyncRequest: Sendable {
-        /// The number of the last write that the request makes durable.
+        /// The sequence number of the last manifest write that the request makes durable.
         var write: UInt64 = 0
         /// True if the file must be synced.
         var isNeeded = false
@@ -35,9 +37,10 @@ final class ManifestFile: Sendable {
 
     private struct State {
         var manifest: LogManifest
-        /// True if the file has a valid head.
+        /// True if the manifest file exists and starts with a valid `ManifestHead`.
         var exists = false
-        /// The head that both copies in the file hold, or nil if the head must be written.
+        /// The manifest head that is in the file, in both copies of its `ProtectedBlock`, or nil if the head must be
+        /// written.
         var storedHead: ManifestHead?
         /// The number of the last write. It is also the sequence number of the protected block.
         var written: UInt64 = 0
@@ -46,15 +49,15 @@ final class ManifestFile: Sendable {
         var urgent: UInt64 = 0
         /// The number of the write that created the file.
         var created: UInt64 = 0
-        /// The byte range of all bodies to which a durable head may refer, which a new body must not overwrite. `since`
-        /// is the number of the write that last changed the head's reference to the body.
+        /// The bytes of the file that a new manifest body must not overwrite, because the head on disk may still refer
+        /// to an older body there. `since` is the number of the write that last pointed the head to another body.
         var protected = (bytes: ProtectedBlock.size..<ProtectedBlock.size, since: UInt64(0))
-        /// True if the stored body no longer describes the segments.
+        /// True if the manifest body in the file no longer describes the segments.
         var needsBody = false
-        /// A new body that has been written but not synced.
+        /// A new manifest body that has been written but not synced.
         var pending: (spans: [LogSpan], reference: ManifestHead.BodyReference, write: UInt64)?
         var isSwapping = false
-        /// The head that `writeDeferredHead` must write. Every other write supersedes this head.
+        /// The manifest head that `writeDeferredHead` must write. Every other write supersedes this head.
         var deferredHead: ManifestHead?
         /// False once the log was renamed or closed, because another log may then use the file's path.
         var allowsDeferredWrites = true
@@ -103,7 +106,7 @@ final class ManifestFile: Sendable {
     /// True if a power failure cannot remove the file.
     var isDurable: Bool { state.withLock { $0.exists && $0.synced >= $0.created } }
 
-    /// True if the head in memory is the head that a power failure would leave.
+    /// True if the manifest head in memory is also on disk, so that it would survive a power failure.
     var isHeadDurable: Bool {
         state.withLock { $0.storedHead == $0.manifest.head && $0.synced >= $0.written }
     }
@@ -171,23 +174,25 @@ final class ManifestFile: Sendable {
 
     // MARK: Writing the head
 
-    /// Makes the next `store` write the head even if it has not changed. The body needs no rewrite, because a head
-    /// refers only to a body whose sync has succeeded.
+    /// Makes the next `store` write the manifest head even if it has not changed. The body needs no rewrite, because a
+    /// head refers only to a body whose sync has succeeded.
     func requireRewriteOfHead() { state.withLock { $0.storedHead = nil } }
 
-    /// Changes the head in memory. The next `store` writes the change.
+    /// Changes the manifest head in memory. The next `store` writes the change.
     func edit(_ change: (inout ManifestHead) -> Void) {
         state.withLock { change(&$0.manifest.head) }
     }
 
-    /// Changes the spans in memory. The next `store` writes the change.
+    /// Changes the manifest's list of batches (its spans) in memory. The next `store` writes the change.
     func editSpans(_ change: (inout LogManifest) -> Void) {
         state.withLock { change(&$0.manifest) }
     }
 
-    /// Applies `claim` and writes the head if it has changed. Returns the number of the write that stores the head.
+    /// Updates the manifest with `claim`, and writes the manifest head if it has changed. Returns the number of the
+    /// write that stores the head.
     ///
-    /// - Parameter claim: Updates the spans. It runs again if the file was removed and must be created.
+    /// - Parameter claim: Adds the synced batches to the manifest. The closure runs again if the file was removed and
+    ///   must be created.
     @discardableResult
     func store(by deadline: Deadline, claim: (inout LogManifest) -> Void) throws(LogError) -> UInt64
     {
@@ -209,8 +214,8 @@ final class ManifestFile: Sendable {
         return write
     }
 
-    /// Applies `claim`, and leaves the write of the head to `writeDeferredHead`. Returns false, and does nothing, if the
-    /// caller must use `store` instead.
+    /// Like `store`, but leaves the write of the manifest head to `writeDeferredHead`. Returns false, and does nothing,
+    /// if the caller must use `store` instead.
     func deferStore(claim: (inout LogManifest) -> Void) -> Bool {
         state.withLock { state in
             guard state.exists, state.allowsDeferredWrites else { return false }
@@ -220,8 +225,8 @@ final class ManifestFile: Sendable {
         }
     }
 
-    /// Writes the head that `deferStore` has prepared. Any thread may call this method. The log's event loop can read
-    /// and edit the head in memory during the write.
+    /// Writes the manifest head that `deferStore` has prepared. Any thread may call this method. The log's event loop
+    /// can read and edit the head in memory during the write.
     func writeDeferredHead() throws(LogError) {
         try fileLock.withLock { _ throws(LogError) in
             let next = state.withLock { state -> (head: ManifestHead, number: UInt64)? in
@@ -259,8 +264,9 @@ final class ManifestFile: Sendable {
         }
     }
 
-    /// Withdraws all claims by emptying the file. This needs no disk space, even on a copy-on-write file system. Unless
-    /// a later `store` succeeds, the next startup recovers the log without a manifest.
+    /// Empties the manifest file, so that it lists no batch as synced. This needs no disk space, even on a
+    /// copy-on-write file system. Unless a later `store` succeeds, the next startup recovers the log without a
+    /// manifest.
     func discard() throws(LogError) {
         withFileLock { $0.forgetFile() }
         guard fileSystem.exists(path) else { return }
@@ -297,9 +303,10 @@ final class ManifestFile: Sendable {
     /// Records that a sync of only the manifest file has completed `request`.
     func headSynced(_ request: SyncRequest) { state.withLock { $0.didSync(request.write) } }
 
-    /// Records that a flush has synced the segments and `request`, and switches to the body that the flush has synced.
+    /// Records that a flush has synced the segments and `request`. If the flush has synced a new manifest body, the
+    /// manifest switches to that body.
     ///
-    /// - Parameter claim: Updates the spans after a switch.
+    /// - Parameter claim: Adds the synced batches to the manifest after such a switch.
     func syncCompleted(_ request: SyncRequest, claim: (inout LogManifest) -> Void) {
         let hasPendingBody = state.withLock { state in
             state.didSync(request.write)
@@ -320,7 +327,8 @@ final class ManifestFile: Sendable {
 
     // MARK: Writing the body
 
-    /// Writes a new body if the stored body is outdated, or if `isHeadFull` is true. The next flush syncs the body.
+    /// Writes a new manifest body if the stored body is outdated, or if the fixed-size head has no space for more spans
+    /// (`isHeadFull`). The next flush syncs the body.
     func prepareBody(isHeadFull: Bool, _ spans: () -> [LogSpan]) throws(LogError) {
         try withFileLock { state throws(LogError) in
             guard state.exists, state.pending == nil, state.needsBody || isHeadFull else { return }
@@ -336,7 +344,7 @@ final class ManifestFile: Sendable {
         }
     }
 
-    /// Abandons a body that has not been synced yet, because the segments have changed.
+    /// Abandons a new manifest body that has not been synced yet, because the segments have changed.
     ///
     /// - Parameter isOutdated: True if the stored body must be replaced too.
     func abandonBody(isOutdated: Bool = false) {
@@ -348,8 +356,8 @@ final class ManifestFile: Sendable {
 
     // MARK: Swapping segments
 
-    /// Durably withdraws the claims on the segments in `offsets`, which are about to be replaced. Any thread may call
-    /// this method.
+    /// Durably stops listing the segments in `offsets` as synced. They are about to be replaced, and recovery must not
+    /// report their change as data loss. Any thread may call this method.
     func beginSwap(of offsets: Range<Offset>) throws(LogError) {
         try withFileLock { state throws(LogError) in
             let earlier = state.manifest.head.swapRange ?? offsets
@@ -368,7 +376,7 @@ final class ManifestFile: Sendable {
         try sync()
     }
 
-    /// Records that a swap was completed or reverted. The next flush claims the segments again.
+    /// Records that a segment swap was completed or reverted. The next flush lists the segments in the manifest again.
     func endSwap() {
         state.withLock { state in
             guard state.isSwapping else { return }
@@ -378,7 +386,8 @@ final class ManifestFile: Sendable {
 }
 
 extension ManifestHead {
-    /// Reads the head of the manifest of the log in `directory`. Returns nil if the log has no valid manifest.
+    /// Reads the fixed-size head of the manifest file of the log in `directory`. Returns nil if the log has no valid
+    /// manifest.
     public static func read(in directory: String, on fileSystem: any FileSystem) throws(FileError)
         -> ManifestHead?
     {

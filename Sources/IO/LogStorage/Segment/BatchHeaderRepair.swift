@@ -6,7 +6,7 @@ internal import Records
 /// The correction of a flipped bit in a batch header, without a copy from another replica.
 ///
 /// The CRC identifies a flipped bit in the fields that it covers, and it confirms a corrected length. The base offset
-/// and the leader epoch are not covered, so the caller takes them from the manifest.
+/// and the leader epoch are not covered by the CRC, so the caller takes them from the manifest.
 ///
 /// The broker uses the result to distinguish corruption from a torn write. The broker applies a patch only if the
 /// batch already passes its CRC check. The offline commands apply every patch (decision 0507).

@@ -102,14 +102,16 @@ extension Segment {
         return scanner.batchError == nil
     }
 
-    /// Continues a scan after corrupt bytes. The next batch receives an index entry, so that searches can skip them.
+    /// Continues a scan after corrupt bytes. The next batch receives an index entry, so that searches can skip the
+    /// corrupt bytes.
     func skipDamage(upTo point: LogPoint) {
         spans.appendUnverified(upTo: point)
         (size, nextOffset, recordsEnd) = (point.position, point.offset, point.offset)
         bytesSinceIndexEntry = Int(Int32.max) + 1
     }
 
-    /// Removes everything after `point`. The segment accepts appends again. The caller updates the spans.
+    /// Removes everything after `point`. The segment accepts appends again. The caller must update the segment's
+    /// `spans`.
     func truncate(to point: LogPoint) throws(LogError) {
         guard isOnDisk else { return }
         recents.removeAll()

@@ -2,9 +2,10 @@ internal import Model
 internal import Ports
 internal import Records
 
-/// The checks of a segment's batches against its spans.
+/// The checks of a segment's batches against its *spans*. A span is a run of batches as the log's manifest file
+/// describes it: either *consecutive* (no offset gaps), or *sparse* (with gaps, and verified by a digest).
 extension Segment {
-    /// The spans with which the manifest lists the segment.
+    /// The runs of batches (`LogSpan`) that the manifest file lists for this segment.
     var listedSpans: [LogSpan] {
         guard isMissing else { return spans.all }
         return [
@@ -59,7 +60,7 @@ extension Segment {
         return headers
     }
 
-    /// Returns the first point in a part of the segment whose batch fails its CRC check or contradicts its span.
+    /// Returns the first point in a part of the segment whose batch fails its CRC check or contradicts the manifest.
     /// Returns nil if all batches are valid.
     func firstInvalidPoint(from start: LogPoint, upTo end: Int) throws(LogError) -> LogPoint? {
         var scanner = BatchScanner(
@@ -74,7 +75,8 @@ extension Segment {
         return point.position < end ? point : nil
     }
 
-    /// Verifies the digests of the sparse spans in `bytes`, once for each span. Blocks on disk I/O.
+    /// Verifies the batches with offset gaps in `bytes` against the manifest's digests, once for each span. Blocks on
+    /// disk I/O.
     func verifyDigests(in bytes: Range<Int>) throws(LogError) {
         try spans.forEach(in: bytes) { span throws(LogError) in
             guard span.digest != nil, !verifiedSpans.contains(span.start.position) else { return }
@@ -86,8 +88,8 @@ extension Segment {
     }
 
     /// Like `position(of:)`, but throws if a corrupt base offset has led the search to the wrong batch. This check is
-    /// possible only in a consecutive span. The batch is also compared with its successor, unless the successor starts
-    /// at `bound`.
+    /// possible only where the manifest records consecutive offsets. The batch is also compared with its successor,
+    /// unless the successor starts at `bound`.
     func verifiedPosition(of offset: Offset, below bound: Offset) throws(LogError) -> Int {
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
         let position = try position(of: offset)
@@ -157,8 +159,8 @@ extension Segment {
 }
 
 extension SegmentSpans {
-    /// Returns true if the spans permit `batch` at `point`. At the start of a sparse span, this method also verifies
-    /// the span's digest.
+    /// Returns true if `batch` at `point` agrees with the manifest's spans. At the start of a span with offset gaps,
+    /// this method also verifies the span's digest.
     func confirm(_ batch: RecordBatchHeader, at point: LogPoint, in file: any File) throws(LogError)
         -> Bool
     {
@@ -171,8 +173,8 @@ extension SegmentSpans {
 }
 
 extension LocatedSpan {
-    /// Returns true if the span is sparse, all its batch headers are readable, and their digest differs from the span's
-    /// digest.
+    /// Returns true if the span has offset gaps, all its batch headers are readable, and their digest differs from the
+    /// span's digest.
     func hasWrongDigest(in file: any File) throws(LogError) -> Bool {
         guard let digest else { return false }
         return try Self.digest(of: bytes, in: file) ?? digest != digest

@@ -1,11 +1,12 @@
 internal import Bytes
 internal import Ports
 
-/// A segment's tail together with its writer. The object returns the tail's cost to the budget when it is released.
+/// A segment's in-memory batches (its tail) together with their writer. When this object is deallocated, it returns the
+/// tail's memory to the `TailBudget`.
 final class BufferedTail {
     fileprivate(set) var tail: SegmentTail
     fileprivate let writer: TailWriter
-    /// The byte position up to which flush requests cover the tail.
+    /// The byte position up to which a flush of the in-memory batches has already been requested.
     fileprivate var requestedEnd: Int
 
     fileprivate init(_ tail: SegmentTail, _ writer: TailWriter) {
@@ -19,17 +20,18 @@ final class BufferedTail {
     var snapshot: SegmentSnapshot { SegmentSnapshot(tail, writer) }
 }
 
-/// The batches that an active segment keeps in memory until a flush writes them (decision 0509).
+/// The segment's *tail*: the batches that an active segment keeps in memory until a flush writes them (decision 0509).
 extension Segment {
-    /// The number of bytes that the file is known to have. The tail has the remaining bytes.
+    /// The number of bytes that the file is known to have. The in-memory tail has the remaining bytes.
     var writtenSize: Int { buffered?.tail.start ?? size }
 
-    /// True if the tail has so many bytes without a flush request that it must be flushed at once.
+    /// True if the in-memory tail must be flushed at once, because it has too many bytes that no flush request covers
+    /// yet.
     var hasLargeTail: Bool {
         buffered.map { $0.tail.end - $0.requestedEnd >= SegmentTail.urgentSize } ?? false
     }
 
-    /// Appends `bytes` to the tail. Returns false if the tail or the budget is too full.
+    /// Appends `bytes` to the in-memory tail. Returns false if the tail or the budget is too full.
     func buffer(_ bytes: SharedBytes, for file: any File, in budget: TailBudget) -> Bool {
         guard size - writtenSize + bytes.count <= SegmentTail.sizeMax else { return false }
         let target =
@@ -44,20 +46,21 @@ extension Segment {
         return true
     }
 
-    /// Returns the tail for a flush request, or nil if the segment has no tail.
+    /// Returns a snapshot of the in-memory tail for a flush request, or nil if the segment has no tail.
     func tailForFlush() -> SegmentSnapshot? {
         buffered?.requestedEnd = size
         return buffered?.snapshot
     }
 
-    /// Writes the whole tail on the calling thread. If this method throws, the tail stays. Blocks on disk I/O.
+    /// Writes the whole in-memory tail on the calling thread. If this method throws, the tail stays. Blocks on disk
+    /// I/O.
     func writeTail() throws(LogError) {
         guard let buffered else { return }
         try onDisk { () throws(FileError) in try buffered.writer.write(buffered.tail) }
         self.buffered = nil
     }
 
-    /// Frees the part of the tail that a flush has written.
+    /// Frees the part of the in-memory tail that a flush has written.
     func trimTail() {
         guard let buffered else { return }
         let cost = buffered.tail.cost
@@ -66,10 +69,10 @@ extension Segment {
         if buffered.tail.isEmpty { self.buffered = nil }
     }
 
-    /// Drops the tail of a closed log that no longer needs its records.
+    /// Drops the in-memory tail of a closed log that no longer needs its records.
     func discardTail() { buffered.take()?.writer.cancel() }
 
-    /// Returns the bytes in `range` from the file, the tail or both.
+    /// Returns the bytes in `range` from the file, the in-memory tail or both.
     func bytes(in range: Range<Int>) throws(LogError) -> SharedBytes {
         if let buffered, range.lowerBound >= buffered.tail.start {
             return SharedBytes(joining: buffered.tail.pieces(in: range))

@@ -13,7 +13,8 @@ internal import Records
 /// Invariants:
 ///
 /// - `size` is the valid length. Bytes beyond it remain from a failed write and are truncated before the next write.
-/// - Only the active segment can have a tail. The file has the bytes below `writtenSize`, and the tail has the rest.
+/// - Only the active segment can have a *tail* of batches in memory. The file has the bytes below `writtenSize`, and
+///   the tail has the rest.
 /// - Index entries point to batches below `size`.
 /// - Batch offsets are in `baseOffset ..< nextOffset`, and fit 31 bits relative to `baseOffset`.
 final class Segment {
@@ -21,7 +22,7 @@ final class Segment {
     let directory: String
     let fileSystem: any FileSystem
 
-    /// The size in bytes of the valid batches in the file and the tail.
+    /// The size in bytes of the valid batches in the file and the in-memory tail.
     var size = 0
     /// The number of bytes that the file had when this process loaded the log. Another program may have changed these
     /// bytes in the page cache, or may have read them from a damaged disk.
@@ -48,7 +49,7 @@ final class Segment {
 
     /// The description of the batches for the manifest.
     var spans: SegmentSpans
-    /// The start positions of the sparse spans whose digests a read has verified.
+    /// The start positions of the spans with offset gaps whose digests a read has already verified.
     var verifiedSpans: Set<Int> = []
     /// The corrupt ranges that recovery has found and kept, in ascending order.
     var damage: [SegmentDamage] = []
@@ -95,7 +96,7 @@ final class Segment {
         PathName.join(directory, SegmentFileName(baseOffset, kind).description)
     }
 
-    /// Returns the segment's contents. The result is read-only while the segment has a tail.
+    /// Returns the segment's contents. The result is read-only while the segment has batches that are only in memory.
     func file() throws(LogError) -> any File {
         if let buffered { return buffered.snapshot }
         return try fileWithoutTail()
@@ -151,7 +152,7 @@ final class Segment {
     /// Appends `bytes`, the bytes of `batches` in order, and updates the indexes. The caller must have checked the
     /// offsets and the size limit. If the write fails, partial data is truncated and the segment is unchanged.
     ///
-    /// - Parameter budget: The budget in which the tail may keep the batches, or nil if they must be written at once.
+    /// - Parameter budget: The budget in which the batches may stay in memory, or nil if they must be written at once.
     func append(
         _ bytes: SharedBytes, _ batches: ArraySlice<RecordBatchHeader>,
         settings: LogConfiguration, bufferingIn budget: TailBudget?
@@ -160,7 +161,8 @@ final class Segment {
         let file = try fileWithoutTail()
         if hasPartialWrite { try removePartialWrite(file) }
         let isBuffered = budget.map { buffer(bytes, for: file, in: $0) } == true
-        // Preallocation shortens the syncs of direct commits. A buffered append skips it, because the call can block.
+        // Preallocation shortens the sync of a segment. An append that stays in memory skips the optional
+        // preallocation, because the call can block.
         if settings.reservesAhead, !isBuffered || settings.preallocates {
             reserve(file, upTo: size + bytes.count, settings)
         }
@@ -241,8 +243,8 @@ final class Segment {
 
     // MARK: Sealing and releasing
 
-    /// Writes the tail and the indexes, with a time index entry for the largest timestamp. Frees preallocated blocks.
-    /// Returns the files to sync before the segment can be opened without recovery.
+    /// Writes the in-memory batches and the indexes, with a time index entry for the largest timestamp. Frees
+    /// preallocated blocks. Returns the files to sync before the segment can be opened without recovery.
     func seal() throws(LogError) -> [any File] {
         guard isOnDisk else { return [] }
         try writeTail()

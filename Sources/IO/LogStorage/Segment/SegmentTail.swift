@@ -4,18 +4,18 @@ internal import Model
 /// The batches at the end of an active segment that are in memory, and may be missing from the segment's file
 /// (decision 0509). The tail holds one immutable *piece* for each append, so a read can share the pieces.
 struct SegmentTail: Sendable {
-    /// The size in bytes that a tail may not exceed.
+    /// The size in bytes that an in-memory tail may not exceed.
     static let sizeMax = 2 << 20
-    /// The number of bytes from which a tail is flushed at once.
+    /// The size in bytes at which an in-memory tail is flushed at once.
     static let urgentSize = 1 << 20
-    /// The memory that a piece needs beside its bytes.
+    /// The memory overhead in bytes of each append in the tail, in addition to its batches.
     private static let pieceOverhead = 80
-    /// The disk space that a tail needs beside its bytes, because a file grows by whole blocks.
+    /// The disk space that a tail needs in addition to its bytes, because a file grows by whole blocks.
     private static let blockSize = 4_096
 
     /// The byte position in the segment at which the tail starts. The segment's file has all earlier bytes.
     private(set) var start: Int
-    /// The pieces, each with the byte position at which it ends.
+    /// The bytes of each append, with the byte position in the segment at which they end.
     private var pieces: [(end: Int, bytes: SharedBytes)] = []
 
     init(at start: Int) { self.start = start }

@@ -1,13 +1,14 @@
 public import Ports
 internal import Synchronization
 
-/// The memory budget for the tails of one log directory's logs, together with the disk space that is reserved for these
-/// tails (decision 0509). Acknowledged batches in a tail have no disk blocks yet, and other writers can fill the disk at
-/// any time. The budget therefore admits batches only while its file holds as much space as the budget has bytes.
+/// The memory budget for the batches that the logs of one log directory keep in memory (their *tails*), together with
+/// the disk space that is reserved for these batches (decision 0509). Acknowledged batches in a tail have no blocks in
+/// their segment yet, and other writers can fill the disk at any time. The budget therefore admits batches only while a
+/// placeholder file reserves `limit` bytes of disk space.
 ///
 /// All methods are thread-safe.
 public final class TailBudget: Sendable {
-    /// The number of bytes that all tails together may use.
+    /// The number of bytes that all in-memory tails together may use.
     public let limit: Int
     private let path: String
     private let fileSystem: any FileSystem
@@ -15,7 +16,7 @@ public final class TailBudget: Sendable {
     private let releasing: @Sendable () -> Void
     private let used = Atomic(0)
     private let isAllocated = Atomic(false)
-    /// The number of bytes that the file holds. The lock also orders the changes of the file.
+    /// The disk space in bytes that the placeholder file reserves. The lock also orders the changes of that file.
     private let heldBytes: Mutex<Int64>
 
     /// Adopts the file at `path`, if a previous process has left it. Allocates nothing.
@@ -70,8 +71,8 @@ public final class TailBudget: Sendable {
         }
     }
 
-    /// Frees the disk space, because the write of a tail or the journal's replay has found no space. Returns false if
-    /// no space was reserved. Blocks on disk I/O.
+    /// Frees the reserved disk space. Call this when the disk is too full to write in-memory batches or to replay the
+    /// journal. Returns false if no space was reserved. Blocks on disk I/O.
     @discardableResult
     public func releaseDiskSpace() throws(FileError) -> Bool {
         try heldBytes.withLock { held throws(FileError) in

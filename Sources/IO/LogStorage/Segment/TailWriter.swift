@@ -2,10 +2,11 @@ internal import Bytes
 internal import Ports
 internal import Synchronization
 
-/// The writer of one segment's tail, which the log's event loop shares with the flushes in flight.
+/// The writer that appends a segment's in-memory batches (its tail) to the segment's file. The log's event loop and the
+/// flushes in flight share the writer.
 ///
-/// Its lock orders their writes, and is never held during a sync. Before the loop changes the file in any other way, it
-/// writes the whole tail or cancels the writer. A flush that runs later then has nothing left to write.
+/// The writer's lock orders all these writes, and is never held during a sync. Before the loop changes the file in any
+/// other way, it writes the whole tail or cancels the writer. A flush that runs later then has nothing left to write.
 final class TailWriter: Sendable {
     let file: any File
     let budget: TailBudget
@@ -21,8 +22,8 @@ final class TailWriter: Sendable {
     /// The byte position up to which the file has the segment's batches. Reading it never blocks.
     var writtenEnd: Int { written.load(ordering: .acquiring) }
 
-    /// Writes the part of `tail` that the file lacks. On a full disk, the write uses the budget's disk space. Blocks on
-    /// disk I/O.
+    /// Writes the part of `tail` that the file lacks. On a full disk, the write uses the disk space that the
+    /// `TailBudget` has reserved. Blocks on disk I/O.
     ///
     /// A failed write needs no undoing, because it can leave only bytes that the next attempt writes again.
     func write(_ tail: SegmentTail) throws(FileError) {
@@ -46,7 +47,8 @@ final class TailWriter: Sendable {
     func cancel() { isCancelled.withLock { $0 = true } }
 }
 
-/// An immutable view of a segment that consists of the segment's file and its tail. Any thread can read the view.
+/// An immutable view of a segment that consists of the segment's file and its in-memory tail. Any thread can read the
+/// view.
 final class SegmentSnapshot: File {
     let tail: SegmentTail
     let writer: TailWriter

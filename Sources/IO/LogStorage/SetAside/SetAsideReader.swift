@@ -3,8 +3,9 @@ internal import Model
 public import Ports
 public import Records
 
-/// An iterator over the valid batches in the segment files of a set-aside entry. It corrects a flipped bit in a batch
-/// header, and skips and counts all other corrupt bytes. It changes no file, and its methods block on disk I/O.
+/// An iterator over the valid batches in the segment files of a set-aside entry, which holds records that were removed
+/// from a log. It corrects a flipped bit in a batch header, and skips and counts all other corrupt bytes. It changes no
+/// file, and its methods block on disk I/O.
 public struct SetAsideReader {
     private let fileSystem: any FileSystem
     private var paths: ArraySlice<String>

@@ -27,10 +27,11 @@ extension SetAsideStore {
         return entries
     }
 
-    /// Moves the old log of a rebuild into the store, if a process has stopped between the swap and that step. Returns
-    /// the new entry, or nil if `replacement` has no such old log.
+    /// Completes an interrupted rebuild, in which `replacement` has replaced an old log, by moving the old log into the
+    /// set-aside store. Returns the new entry, or nil if `replacement` has no such old log.
     ///
-    /// The name of the old log has the ID of its replacement, and only a rebuild leaves both logs in one log directory.
+    /// The old log is found by its name, which contains the ID of `replacement`. Only a rebuild leaves both logs in one
+    /// log directory.
     public func moveInLog(
         replacedBy replacement: PartitionLog, now: Timestamp, uniqueID: () -> UInt64
     ) throws(FileError) -> SetAsideEntry? {

@@ -13,7 +13,8 @@ package final class DeletedLogInventory: Sendable {
         case keep
         /// The topic is being undeleted, so its logs are released only if the disk is completely full.
         case keepUnlessFull
-        /// The deletion hold covers this broker, so the logs are not released even if the disk is full.
+        /// The controller has suspended deletions on this broker after a quorum recovery, so the logs are kept even if
+        /// the disk is full.
         case hold
         case release
     }

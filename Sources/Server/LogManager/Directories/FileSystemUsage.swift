@@ -7,14 +7,15 @@ package struct FileSystemUsage: Equatable, Sendable {
     enum Pressure: Comparable {
         case ample
         /// The node removes the files that it can lose without harm: deleted segments and logs that wait for
-        /// `file.delete.delay.ms`, set-aside entries without lost records, and segments that are in tiered storage.
+        /// `file.delete.delay.ms`, set-aside copies that contain no lost records, and segments that are in tiered
+        /// storage.
         case low
-        /// The node also releases the logs of deleted topics, oldest first.
+        /// The node also removes the retained logs of deleted topics, oldest first.
         case critical
     }
 
-    /// The upper limits for the critical threshold. Bytes or inodes are critical if less than a tenth of the total is
-    /// free, and the free amount is also below its limit. They are low below one and a half times that threshold.
+    /// The caps on the thresholds for `critical` pressure. The threshold for free bytes or free inodes is a tenth of
+    /// the total, but at most the cap. The threshold for `low` pressure is one and a half times as high.
     static let criticalBytesMax: Int64 = 4 << 30
     static let criticalInodesMax: Int64 = 100_000
     /// The number of free inodes that a full directory needs before it accepts appends again. This number suffices for

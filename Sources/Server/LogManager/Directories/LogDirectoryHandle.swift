@@ -17,13 +17,14 @@ package final class LogDirectoryHandle: Sendable {
     package let path: String
     /// The thread for syncs and checkpoints. Acknowledgements wait for it, and it is monitored for stalls.
     package let flusher: any Flusher
-    /// The thread that writes the tails and the manifests of background flushes.
+    /// The thread on which background flushes write the logs' in-memory batches and manifest files.
     let writer: any Flusher
     /// The thread for slow background work, such as deleting and copying files.
     package let background: any Flusher
     /// The threads for compaction, scrubbing and repair.
     package let cleanerThreads: CleanerThreadPool
-    /// The journal, which makes small appends durable. A handle without a journal syncs the segments for every commit.
+    /// The journal, which makes small appends durable. Without a journal, every append becomes durable through a sync
+    /// of its segment.
     package let journal: Journal?
     let writeBack: WriteBackScheduler
     /// The logs of deleted topics that this directory retains.
@@ -41,8 +42,8 @@ package final class LogDirectoryHandle: Sendable {
     private let storedReserve = Mutex<DiskReserve?>(nil)
     private let isSyncDue = Atomic<Bool>(false)
 
-    /// - Parameter makeThread: Creates the writer or a cleaner thread. If this parameter is nil, the background thread
-    ///   also does their work.
+    /// - Parameter makeThread: Creates the `writer` thread or a cleaner thread. If this parameter is nil, the
+    ///   background thread also does their work.
     init(
         id: DirectoryID, path: String, flusher: any Flusher, background: any Flusher,
         journal: Journal? = nil, makeThread: (@Sendable () -> any Flusher)? = nil
@@ -104,7 +105,7 @@ package final class LogDirectoryHandle: Sendable {
 
     // MARK: Disk space
 
-    /// True while the disk is full. Appends are rejected unless they may use the reserve, and reads continue.
+    /// True while the disk is full. Appends are rejected unless they may use the `DiskReserve`, and reads continue.
     package var isFull: Bool { full.load(ordering: .acquiring) }
 
     /// True while bytes or inodes are scarce. Files that the node can lose without harm must then be removed at once.
@@ -157,7 +158,7 @@ package final class LogDirectoryHandle: Sendable {
     func applyMeasurement(_ usage: FileSystemUsage) throws(FileError) -> Bool {
         low.store(usage.pressure >= .low, ordering: .relaxed)
         guard isFull, hasSpaceForAppends(usage) else { return false }
-        // The free space belongs to the tails that wait for their write.
+        // Stay full until all in-memory batches have been written, because these batches need the free space first.
         guard reserve?.tails.usedBytes ?? 0 == 0 else { return false }
         try reserve?.allocate()
         return full.exchange(false, ordering: .acquiringAndReleasing)
@@ -237,7 +238,7 @@ package final class LogDirectoryHandle: Sendable {
     /// The divisor that limits the journal to a fraction of its file system.
     private static let diskToJournalRatio: Int64 = 16
 
-    /// Empties the journal, so that it accepts commits. The previous process's entries must have been replayed and
+    /// Empties the journal, so that it accepts new entries. The previous process's entries must have been replayed and
     /// synced. On a full disk, the journal stays closed and the directory is marked as full. Blocks on disk I/O.
     package func openJournal(_ node: Node) throws(LogError) {
         guard let journal, !journal.isOpen, !isOffline else { return }
@@ -255,8 +256,8 @@ package final class LogDirectoryHandle: Sendable {
         } catch {
             guard error.isNoSpace else { throw error }
             if markFull() { node.log.error("diskFull", ["directory": path, "cause": error]) }
-            // Create the file even on a full disk. The manifests will refer to this journal, so the next startup would
-            // treat a missing file as data loss.
+            // Create the file even on a full disk. The logs' manifest files will refer to this journal, so the next
+            // startup would treat a missing file as data loss.
             guard try !JournalFile.hasHeader(in: path, on: node.world.fileSystem) else { return }
             try withReserve { () throws(LogError) in try emptyClosedJournal(node) }
         }

@@ -87,9 +87,9 @@ package final class LogMaintenanceScheduler {
 
     // MARK: Journals
 
-    /// Releases the groups of all journals, and then calls `done` with the directories whose journal still has live
-    /// groups. The open logs have already been synced, but the journal may still have the only durable copy of some
-    /// batches of a deleted log.
+    /// Empties all journals, and then calls `done` with the directories whose journal still has entries to replay. The
+    /// open logs have already been synced, but the journal may still have the only durable copy of some batches of a
+    /// deleted log.
     private func drainJournals(_ done: @escaping (Set<DirectoryID>) -> Void) {
         let ids = directories.map(\.handle.id)
         let collector = ResultCollector<Bool>(count: ids.count) { areEmpty in
@@ -246,8 +246,8 @@ package final class LogMaintenanceScheduler {
             .map { (kind: $0, rows: rows($0, of: id, in: gathered.offsets)) }
         // A round that skips a file does not count, because the newer collection may not be written to this directory.
         let isComplete = own.count == kinds.count
-        // Each file has its own work item, so that the syncs of records wait for only one file. On a slow disk, a sync
-        // that waited for all files would count as a stall.
+        // Write each checkpoint file in its own work item, so that a queued sync of records waits for only one file. On
+        // a slow disk, waiting for all files would take long enough to be reported as a disk stall.
         let writer = CheckpointFileWriter(open.directory)
         for file in own.dropLast() { open.handle.flusher.perform { writer.write(file) } }
         open.handle.flusher.perform { [shards] in
@@ -298,7 +298,7 @@ package final class LogMaintenanceScheduler {
     // MARK: Shutdown
 
     /// Closes all logs, empties the journals, writes the checkpoint files and the clean shutdown marker, and finally
-    /// removes the guards (decision 0508).
+    /// removes each `KafkaGuard`, so that Apache Kafka can start on the directories (decision 0508).
     package func closeLogs(epoch: BrokerEpoch, _ done: @escaping @Sendable () -> Void) {
         isStopped = true
         // If the logs are still loading, leave them as after a crash, without checkpoints or a clean shutdown marker.
@@ -375,7 +375,8 @@ package final class LogMaintenanceScheduler {
 }
 
 extension Log {
-    /// Logs a warning that a directory keeps its guard after a clean shutdown, so that Apache Kafka cannot start on it.
+    /// Logs a warning that a directory keeps its `KafkaGuard` after a clean shutdown, so that Apache Kafka cannot start
+    /// on it.
     fileprivate func guardKept(in directory: String, _ obstacles: [HandOverObstacle]) {
         warn(
             "guardKept",
@@ -388,7 +389,8 @@ extension Log {
     }
 }
 
-/// The writer of one log directory's checkpoint files in one round. It writes no further file after a failure.
+/// The writer of one log directory's checkpoint files, for a single update of these files. It writes no further file
+/// after a failure.
 private final class CheckpointFileWriter: Sendable {
     private let directory: LogDirectory
     private let firstFailure = Mutex<FileError?>(nil)

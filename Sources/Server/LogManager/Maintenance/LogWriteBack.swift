@@ -4,13 +4,14 @@ internal import Ports
 package import ServerCore
 
 /// The background flushes of one event loop's logs in one log directory: checkpoints, and the flushes that let the
-/// journal release its groups (decision 0509). The directory's `WriteBackScheduler` decides when a log is flushed.
+/// journal discard its copies of the batches (decision 0509). The directory's `WriteBackScheduler` decides when a log
+/// is flushed.
 ///
-/// The event loop prepares a flush, whose four steps run on other threads. The directory's writer writes the tail,
-/// and its flusher syncs the segments. The writer then writes the manifest's new claim, and the flusher syncs the
-/// manifest.
+/// The event loop prepares a flush, whose four steps run on other threads. The directory's writer thread writes the
+/// log's in-memory batches, and the flusher syncs the segments. The writer thread then records the new synced position
+/// in the log's manifest file, and the flusher syncs the manifest.
 package final class LogWriteBack {
-    /// One entry of the directory's queue.
+    /// One pending flush of one log, which has an entry in the directory's `WriteBackQueue`.
     private final class Job {
         let id: WriteBackScheduler.EntryID
         let replica: any FlushableReplica
@@ -31,8 +32,8 @@ package final class LogWriteBack {
 
     /// The longest time that the preparation of flushes may occupy the event loop at once.
     private static let timeSlice = Duration.milliseconds(2)
-    /// The size of a batch while file descriptors are almost exhausted. Each checkpoint may open three files before it
-    /// closes any.
+    /// The number of logs that are flushed together while file descriptors are almost exhausted. Each checkpoint may
+    /// open three files before it closes any.
     private static let batchSizeWhenExhausted = 4
 
     private let directory: LogDirectoryHandle
@@ -42,7 +43,8 @@ package final class LogWriteBack {
     private var ownerNumber = 0
     private var jobCount = 0
     private var jobs: [Int: Job] = [:]
-    /// The job of each log whose flush has not begun, and which therefore also covers the log's next commit.
+    /// The job of each log whose flush has not begun. Such a flush will also cover the log's next journal entries, so
+    /// these entries need no new job.
     private var waitingJobs: [ObjectIdentifier: Job] = [:]
     /// The job of each log that has a checkpoint in flight. A log has at most one checkpoint in flight.
     private var runningCheckpoints: [ObjectIdentifier: Job] = [:]
@@ -56,7 +58,7 @@ package final class LogWriteBack {
 
     // MARK: Requests
 
-    /// Queues a flush of the replica's log. Call this before the log's commit is submitted to the journal.
+    /// Queues a flush of the replica's log. Call this before the log's batches are submitted to the journal.
     package func addJournaledCommit(of replica: any FlushableReplica) {
         let job = waitingJob(of: replica)
         if !job.retainsJournal {
@@ -70,7 +72,8 @@ package final class LogWriteBack {
         }
     }
 
-    /// Adapts the pace after this event loop has started commits in the directory.
+    /// Updates the pace of the background flushes after this event loop has started to make new appends durable in the
+    /// directory.
     package func commitsStarted() {
         lastCommit = loop.now
         advance()
@@ -99,7 +102,8 @@ package final class LogWriteBack {
     ) {
         var (rest, began) = (replicas, loop.clock)
         while loop.clock - began <= Self.timeSlice, let replica = rest.popFirst() {
-            // The preparation for an unchanged log checks its manifest and releases its files.
+            // `prepareCheckpoint` also runs for an unchanged log, because it checks the manifest file and closes the
+            // log's idle file descriptors.
             if replica.log.needsCheckpoint || prepareCheckpoint(of: replica) != nil {
                 addCheckpoint(of: replica, for: .checkpoint, ended)
             } else {
@@ -230,7 +234,7 @@ package final class LogWriteBack {
                 continue
             }
             flush.job.replica.flushWriteFailed(.file(failure), in: directory)
-            // A checkpoint pass does not wait for disk space.
+            // Complete the checkpoint requests now, because a checkpoint pass must not wait for disk space.
             let waiters = exchange(&flush.job.checkpointWaiters, with: [])
             requeue(flush.job, for: .retry)
             for done in waiters { done() }
@@ -249,7 +253,7 @@ package final class LogWriteBack {
             if PartitionSyncRequest.complete(requests, failure, in: writeBack.directory) {
                 return writeBack.writeManifests(of: jobs)
             }
-            // The sync has failed because one of the logs was renamed.
+            // The sync has failed because one of the logs was renamed. Repeat the flushes at once.
             for job in jobs { writeBack.requeue(job, for: .urgent) }
             writeBack.advance()
         }
@@ -265,7 +269,8 @@ package final class LogWriteBack {
                 do throws(LogError) {
                     return try update?.write()
                 } catch {
-                    // No record depends on the claim, and the log's next flush repeats the write.
+                    // Ignore a missing file, a full disk and a lack of file descriptors. The records are durable
+                    // without this manifest write, and the log's next flush repeats the write.
                     if !error.isNotFound, !error.isResourceShortage { failure = error }
                     return nil
                 }
@@ -299,7 +304,7 @@ package final class LogWriteBack {
         }
     }
 
-    /// Returns a job to the queue. The journal still retains the job's groups.
+    /// Returns a job to the queue. The journal still keeps the entries that the job's flush must cover.
     private func requeue(_ job: Job, for reason: WriteBackScheduler.Queue.Reason) {
         let key = ObjectIdentifier(job.log)
         if runningCheckpoints[key] === job { runningCheckpoints[key] = nil }
@@ -310,7 +315,8 @@ package final class LogWriteBack {
 
     /// Removes the jobs whose logs are flushed, or whose directory has failed.
     private func finish(_ finished: [Job]) {
-        // A failed directory must release no group, and the failing thread may not have closed the journal yet.
+        // Close the journal of a failed directory first, so that finishing the jobs releases no entries whose segments
+        // are unsynced. The thread that has detected the failure may not have closed the journal yet.
         if directory.isOffline { directory.journal?.close() }
         for job in finished {
             let key = ObjectIdentifier(job.log)

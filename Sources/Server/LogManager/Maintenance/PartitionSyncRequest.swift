@@ -1,7 +1,8 @@
 package import LogStorage
 package import Ports
 
-/// A replica whose log is synced by a commit or by a `LogWriteBack`. All members are used on the replica's event loop.
+/// A replica whose log is synced by `GroupCommit` or by a `LogWriteBack`. All members are used on the replica's event
+/// loop.
 package protocol FlushableReplica: AnyObject {
     var log: PartitionLog { get }
     var directory: LogDirectoryHandle { get }

@@ -3,11 +3,11 @@ internal import Model
 internal import Ports
 internal import Synchronization
 
-/// The `WriteBackQueue` of one log directory, which all event loops share (decision 0509). It passes the due logs to each loop's
-/// `LogWriteBack`, and lets the journal release the groups of the flushed logs.
+/// The `WriteBackQueue` of one log directory, which all event loops share (decision 0509). It passes the due logs to
+/// each loop's `LogWriteBack`, and lets the journal discard its copies of the batches of the flushed logs.
 ///
-/// The journal is called under the scheduler's lock, so that a release cannot overtake a new entry. The journal never
-/// calls the scheduler.
+/// The journal is called under the scheduler's lock, so that a release on one thread cannot discard journal data that a
+/// flush queued on another thread has just retained. The journal never calls the scheduler.
 final class WriteBackScheduler: Sendable {
     struct EntryID: Hashable, Sendable {
         /// The number that `register` has returned for the event loop that owns the log.
@@ -32,7 +32,7 @@ final class WriteBackScheduler: Sendable {
 
     init(journal: Journal?) { self.journal = journal }
 
-    /// Returns the number by which the entries of an event loop name their owner.
+    /// Registers an event loop's `LogWriteBack`, and returns the number that identifies it in `EntryID.owner`.
     func register(_ owner: LoopBound<LogWriteBack>) -> Int {
         state.withLock { state in
             if !state.isClosed { state.owners.append(owner) }
@@ -40,8 +40,8 @@ final class WriteBackScheduler: Sendable {
         }
     }
 
-    /// Adds an entry, or another reason for an entry. After `journaledCommit`, the journal retains its future groups
-    /// until the entry's flush has succeeded.
+    /// Queues a flush, or adds another reason to a queued flush. For the reason `journaledCommit`, the journal keeps
+    /// everything that it writes from now on until this flush has succeeded.
     func add(_ id: EntryID, for reason: Queue.Reason, now: Instant) {
         state.withLock { state in
             let position = reason == .journaledCommit ? journal?.retainGroups() : nil
@@ -49,7 +49,8 @@ final class WriteBackScheduler: Sendable {
         }
     }
 
-    /// Removes the entries whose logs are flushed, and releases the journal groups that no other entry needs.
+    /// Removes completed flushes from the queue, and lets the journal release the data that no other queued flush
+    /// needs.
     func flushesSucceeded(_ ids: [EntryID], on loop: any EventLoop) {
         let now = loop.clock
         state.withLock { state in
@@ -58,8 +59,8 @@ final class WriteBackScheduler: Sendable {
         }
     }
 
-    /// Lets an entry wait again. A broker that is stopping does not wait for a retry, and keeps the journal's groups
-    /// for its next startup.
+    /// Queues a failed flush again. A broker that is stopping does not wait for a retry, and leaves the batches in the
+    /// journal for its next startup.
     func flushFailed(_ id: EntryID, waitingFor reason: Queue.Reason, now: Instant) {
         state.withLock { state in
             state.queue.flushFailed(id, waitingFor: reason, now: now)
@@ -72,7 +73,8 @@ final class WriteBackScheduler: Sendable {
     /// Starts the flushes that are due. Returns the time at which the caller must call this method again, with that
     /// time as `firedTimer`, or nil if no new timer is needed.
     ///
-    /// - Parameter load: The load without the journal's part. Its `lastCommit` may be outdated.
+    /// - Parameter load: The directory's load without the journal's usage, which this method reads itself.
+    ///   `load.lastCommit` may be outdated.
     func advance(under load: Queue.Load, firedTimer: Instant?, now: Instant) -> Instant? {
         var load = load
         load.pressure = max(load.pressure, journal?.usedFraction ?? 0)

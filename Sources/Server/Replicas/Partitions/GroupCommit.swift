@@ -6,9 +6,10 @@ internal import Ports
 internal import ServerCore
 internal import Telemetry
 
-/// The group commit of one event loop, which batches the syncs of its partitions. Each loop iteration submits the
-/// small commits of a log directory to its journal, and sends one request for the other commits to its flusher. A
-/// partition has at most one commit in flight, and its next commit covers everything that was appended in the meantime.
+/// The group commit of one event loop, which batches the syncs of its partitions. Here, a *commit* makes a partition's
+/// new appends durable on this broker. Each loop iteration submits the small commits of a log directory to its journal,
+/// and sends one request for the other commits to its flusher. A partition has at most one commit in flight, and its
+/// next commit covers everything that was appended in the meantime.
 ///
 /// A partition never waits here for the sync of another partition (docs/design/storage.md). The flusher holds at most
 /// one commit per partition.
@@ -28,7 +29,7 @@ final class GroupCommit {
         partition: Partition, log: PartitionLog, commit: JournalCommit
     )
 
-    /// The state of this event loop's commits in one log directory.
+    /// The state of this event loop's syncs and journal writes in one log directory.
     private final class DirectoryQueue {
         let directory: LogDirectoryHandle
         let writeBack: LogWriteBack
@@ -41,7 +42,7 @@ final class GroupCommit {
         }
     }
 
-    /// The delay before a partition commits again after the disk had no space for its tail.
+    /// The delay before a partition retries its sync after the disk had no space for its in-memory batches.
     private static let retryBackoff = Duration.seconds(1)
 
     private var queues: [DirectoryID: DirectoryQueue] = [:]
@@ -107,12 +108,12 @@ final class GroupCommit {
         }
         if !direct.isEmpty { commitDirectly(direct, in: directory) }
         queue.writeBack.commitsStarted()
-        // The next iteration reuses the list's memory.
+        // Keep the capacity, so that the next loop iteration does not allocate the list again.
         written.removeAll(keepingCapacity: true)
         if queue.partitions.isEmpty { queue.partitions = written }
     }
 
-    /// Ends the commit of a partition, and queues the next commit if records were appended in the meantime.
+    /// Ends a partition's sync or journal write, and queues the next sync if records were appended in the meantime.
     private func commitEnded(of partition: Partition, in directory: LogDirectoryHandle) {
         guard partition.directory === directory else { return }
         let stage = partition.syncState
@@ -122,8 +123,8 @@ final class GroupCommit {
 
     // MARK: Journaled commits
 
-    /// Submits commits to the directory's journal. Returns false if the journal is full or a log cannot be read. The
-    /// partitions must then sync their segments.
+    /// Submits the new batches of several partitions to the directory's journal. Returns false if the journal is full
+    /// or a log cannot be read. The partitions must then sync their segments.
     private func submit(_ group: [JournaledCommit], bytes: Int, to queue: DirectoryQueue) -> Bool {
         var writer = ByteWriter(capacity: bytes)
         for (partition, log, commit) in group {
@@ -184,8 +185,8 @@ final class GroupCommit {
         }
     }
 
-    /// Writes the tail that a direct commit must sync. Returns false if the write has failed. The commit then ends after
-    /// a delay, and the next commit tries again.
+    /// Writes a partition's in-memory batches to its segment, before a sync that does not use the journal. Returns
+    /// false if the write has failed. The partition then retries after `retryBackoff`.
     private func writeTail(of partition: Partition, in directory: LogDirectoryHandle) -> Bool {
         do throws(LogError) {
             if partition.log.isOnDisk { try partition.log.writeTail() }
@@ -218,7 +219,8 @@ final class GroupCommit {
 extension Partition: FlushableReplica {
     package func flushWriteFailed(_ error: LogError, in directory: LogDirectoryHandle) {
         guard error.isNoSpace else { return replicaManager.failDirectory(directory, error, name) }
-        // The write of a tail has already used its own part of the disk reserve, so it frees no other part.
+        // Only mark the directory as full. The failed write has already used the disk space that is reserved for
+        // in-memory batches, and must not free the other parts of the disk reserve.
         guard directory.markFull() else { return }
         context.node.log.error(
             "diskFull", ["directory": directory.path, "partition": name, "cause": error])
@@ -236,7 +238,8 @@ extension Partition: FlushableReplica {
     }
 
     package func manifestSynced(_ sync: ManifestSync) {
-        // The sync may cover a new log start offset. The commit that waits for that offset then finds no change.
+        // This sync may make a new log start offset durable. Report that here, because the partition's own sync would
+        // then find nothing to do and would not report the offset.
         let logStart = log.durableLogStartOffset
         sync.completed()
         if log.durableLogStartOffset > logStart { logStartBecameDurable() }

@@ -42,8 +42,8 @@ extension Partition {
         guard part.isFromCoordinator || replicaManager.descriptors.mayOpenFiles() else {
             return .rejected(.failure(.kafkaStorageError, "The broker has too many open files."))
         }
-        // While appends are blocked, a producer's batch gets here only after its request has timed out. Return a
-        // retriable error.
+        // While appends are blocked, a producer's batch waits in a queue, and reaches this point only after its request
+        // has timed out. Return a retriable error.
         guard !areAppendsBlocked else { return .rejected(.failure(.notLeaderOrFollower)) }
         if acknowledgement == .all, leader?.hasEnoughInSync == false, let leader {
             return .rejected(
@@ -53,7 +53,8 @@ extension Partition {
                         + "\(leader.effectiveMinInSync) (min.insync.replicas)."
                 ))
         }
-        // A batch that is acknowledged before it is durable must be in its file, so that it survives `kill -9`.
+        // Only `acks=all` batches may stay in memory. Other batches are acknowledged before they are durable, so they
+        // must be written to the segment file to survive `kill -9`.
         log.tailBudget = acknowledgement == .all ? tailBudget : nil
         defer { log.tailBudget = nil }
         if let end = part.end { return append(end, of: part, epoch: epoch) }
@@ -84,7 +85,8 @@ extension Partition {
         return append(validated.batch, of: part, epoch: epoch)
     }
 
-    /// The budget in which the log may keep the batches that this replica acknowledges only when they are durable.
+    /// The memory budget for batches that are not written to their segment yet. It is nil if the topic acknowledges
+    /// records before they are durable.
     private var tailBudget: TailBudget? { settings.flushBeforeAck ? directory.tailBudget : nil }
 
     /// Returns the outcome for a batch that failed validation. Two causes lead to a second attempt.

@@ -33,7 +33,7 @@ extension Partition {
         }
         // If this broker was down when an operator confirmed a quorum recovery, the leader has already resumed
         // retention. The leader can then no longer confirm that the records below its log start offset match, so this
-        // broker sets these records aside too (docs/design/quorum.md).
+        // broker also copies these records to the set-aside store (docs/design/quorum.md).
         let isUnexamined = context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
         let keepsPrefix = !isUnexamined || point > leaderStart
         let target = truncationTarget(removingFrom: keepsPrefix ? point : log.logStartOffset)

@@ -8,7 +8,7 @@ internal import Telemetry
 
 /// Runs the two syncs that precede a follower's truncation on the directory's flusher, which syncs the logs of many
 /// partitions together (decision 0509). The first sync covers the batches that only the journal has made durable. The
-/// second sync makes the manifest's new generation durable, which cancels the log's journal entries.
+/// second sync durably records the truncation in the log's manifest file, which cancels the log's journal entries.
 ///
 /// In the meantime the follower does not fetch, and keeps its records, so it can still become the leader. The log
 /// repeats a sync on the event loop if it has changed in between, so no guarantee depends on this preparation.

@@ -262,9 +262,10 @@ extension Partition {
     package func outgoingChunks(of slice: LogSlice) throws(LogError) -> [OutgoingChunk]? {
         guard !slice.isEmpty else { return [] }
         if slice.reachesTail {
-            // A response keeps the tail's memory until the client reads it. While responses use much memory, the batches
-            // are therefore written now, and sent from their file. A full disk must not fail the read, and admits
-            // no new tails.
+            // The response would keep the log's in-memory batches allocated until the client reads it. If responses
+            // already use much memory, write the batches now and send them from the file. Skip the write on a full
+            // disk, where it would fail the read. A full directory keeps no further batches in memory, so the memory
+            // stays limited.
             let budget = context.node.responseBudget
             if budget.used >= budget.copyLimit, !directory.isFull { try log.writeTail() }
             return slice.outgoingChunks(verifier(for: slice))

@@ -6,13 +6,14 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Sets aside the records that a follower removes from its log, unless they are certainly uncommitted
-/// (docs/design/replication.md).
+/// Copies the records that a follower removes from its log to the set-aside store, from which an operator can recover
+/// them. Records that are certainly uncommitted are not copied (docs/design/replication.md).
 ///
 /// The copy runs on the directory's background thread. In the meantime the follower does not fetch, and its log is
 /// unchanged, so the replica can still become leader with all of its records.
 extension Partition {
-    /// The delay before a follower fetches again after it could not set records aside or truncate its log.
+    /// The delay before a follower fetches again after it has failed to truncate its log, or to save a copy of the
+    /// records that the truncation removes.
     static let truncationRetryBackoff = Duration.seconds(1)
 
     /// Records that a follower is about to remove.
@@ -213,8 +214,9 @@ extension Partition {
         reportLostRecords(.missingFiles, offsets: offsets) {}
     }
 
-    /// Clears the recorded data loss of a replica that becomes the leader. If the log's journal was lost, the manifest
-    /// is the only evidence that records may be missing. The loss is then cleared only after its report is durable.
+    /// Clears the recorded data loss of a replica that becomes the leader. If the log's journal was lost, the loss
+    /// recorded in the log's manifest file is the only evidence that records may be missing. The loss is then cleared
+    /// only after its report is durable.
     func reportAndClearLoss() {
         guard log.loss?.isJournalLost == true else { return clearLoss() }
         let epoch = assigned.leaderEpoch
