@@ -138,10 +138,17 @@ extension Partition {
     /// divergent records (`mayLackSharedRecords`), the whole log is removed in the phase `logTruncation`, and the
     /// mirror copies the log again. If the log start offset is above `offset`, it decreases, because the source has
     /// other records at these offsets.
+    ///
+    /// A failover that interrupts a failback also removes the whole log of an elected replica, so that the failover is
+    /// reported as incomplete. Once the partition has a new cut, the failback is over, and a failover keeps the records
+    /// below that cut.
     func truncationTarget(removingFrom offset: Offset) -> Offset {
         guard let mirror else { return max(offset, log.logStartOffset) }
-        let isCompacted = mayLackSharedRecords(below: offset)
-        if isCompacted, mirror.topic.phase == .logTruncation || follower == nil {
+        // A failback sets the stable offset to zero, and the first cut after the failback raises it.
+        let isInterruptedFailback = follower == nil && mirror.cut.stableOffset == 0
+        if mirror.topic.phase == .logTruncation || isInterruptedFailback,
+            mayLackSharedRecords(below: offset)
+        {
             return min(offset, log.logStartOffset)
         }
         return isMirrored || precedesFailover ? offset : max(offset, log.logStartOffset)

@@ -43,6 +43,14 @@ struct FutureReplicaTests {
         #expect(replica.partition.log.logEndOffset == 3 && replica.partition.log.health.isWhole)
     }
 
+    @Test func `a follower in the ISR keeps fetching while its rebuild waits`() throws {
+        let replica = try VirtualReplica(3)
+        replica.shard.replicaManager.rebuildAttempts = ReplicaRebuilder.concurrentAttemptsMax
+        try replica.partition.log.markUnreliable(1..<3)
+        replica.lead(by: 2, in: 1)
+        #expect(replica.partition.rebuilder?.admitFetch() == true)
+    }
+
     @Test func `a follower whose rebuild waits for other rebuilds resumes fetching`() throws {
         let replica = try VirtualReplica(3)
         let partition = replica.partition
@@ -103,6 +111,50 @@ struct FutureReplicaTests {
         #expect(partition.log.logStartOffset == 0 && partition.log.logEndOffset == 2)
         #expect(partition.rebuildCause == .unreliableRecords)
         #expect(partition.lifecycle.state == .building(.leader))
+    }
+
+    /// The failback shared two offsets, and the log has since copied a batch with an offset gap from the source. The
+    /// stable offset is zero until the first cut after the failback.
+    @Test(arguments: [(2, 2), (0, 0)] as [(Int64, Offset)])
+    func `a failover keeps the records below the cut once a failback is complete`(
+        stableOffset: Int64, expectedEnd: Offset
+    ) throws {
+        let replica = try VirtualReplica(2, compacted)
+        let partition = replica.partition
+        replica.lead(by: 2, in: 1)
+        _ = try partition.log.append(replicated: VirtualReplica.batch(of: 1, from: 5), now: 0)
+        var (topic, cut) = (MirroredTopicState(), MirroredTopicState.PartitionCut())
+        (cut.sharedEndOffset, cut.endOffset, cut.stableOffset) = (2, 2, stableOffset)
+        (topic.phaseCode, topic.partitions) = (MirrorPhase.stopping.rawValue, [cut])
+        topic.failoverEpoch = 5
+        partition.apply(PartitionMirrorState(topic, partition: 0))
+        replica.lead(by: 1, in: 5)
+        partition.truncateToCutAndLead()
+        replica.loop.run(.seconds(10))
+        #expect(partition.log.logStartOffset == 0 && partition.log.logEndOffset == expectedEnd)
+    }
+
+    /// A divergent record may have replaced a shared record, so this log would lack a key that the source has.
+    @Test func `an elected replica does not lead with a log that a failback must copy again`()
+        throws
+    {
+        let replica = try VirtualReplica(2, compacted)
+        let partition = replica.partition
+        replica.lead(by: 2, in: 1)
+        _ = try partition.log.append(replicated: VirtualReplica.batch(of: 1, from: 5), now: 0)
+        var (topic, cut) = (MirroredTopicState(), MirroredTopicState.PartitionCut())
+        (cut.sharedEndOffset, cut.endOffset, cut.stableOffset) = (2, 2, 0)
+        (topic.phaseCode, topic.partitions) = (MirrorPhase.logTruncation.rawValue, [cut])
+        partition.apply(PartitionMirrorState(topic, partition: 0))
+        replica.lead(by: 1, in: 5)
+        #expect(partition.role == .idle)
+        for _ in 0..<2 {
+            partition.truncateToCutAndLead()
+            replica.loop.run(.seconds(10))
+        }
+        #expect(partition.role == .leader && partition.log.logEndOffset == 0)
+        let entries = try SetAsideStore(in: "/data", on: replica.disk).entries()
+        #expect(entries.map(\.entry.offsets) == [0..<6])
     }
 
     /// The future replica is deleted because the other logs in its directory need the space.
