@@ -83,7 +83,8 @@ let sources: KeyValuePairs<String, [Target]> = [
             "LogDirectories", uses: "Journaling", "Ports", "ProducerState", "TextFormats",
             for: .dataPath),
         module(
-            "LogStorage", uses: "LogCompaction", "LogDirectories", "LogIntegrity", for: .dataPath),
+            "LogStorage", uses: "LogCompaction", "LogDirectories", "LogIntegrity", "Replication",
+            for: .dataPath),
         module("Platform", uses: "CPlatform", "Ports", for: .innerLoop),
         module("Networking", uses: "CTLS", "Platform", for: .innerLoop),
         module("HTTP", uses: "Ports", "Telemetry", for: .size),

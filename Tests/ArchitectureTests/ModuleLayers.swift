@@ -105,7 +105,7 @@ enum ModuleLayers {
         "LogStorage": ModuleSet(
             modules: [
                 "Records", "Compression", "ProducerState", "LogCompaction", "LogIntegrity",
-                "Journaling",
+                "Journaling", "Replication",
             ]),
         "HTTP": ModuleSet(modules: ["Telemetry"]),
         "HTTPServer": ModuleSet(modules: ["Telemetry"]),

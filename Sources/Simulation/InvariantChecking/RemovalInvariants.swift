@@ -39,7 +39,8 @@ package struct ObservedRemoval {
             return track.deletedAtEpoch != nil || track.removedReplicas.contains(node)
                 ? nil : "the controller has neither deleted the topic nor removed the replica"
         case .diverged, .outsideLeaderLog, .behindRemoteLog, .mirrorCut, .tieringEnded, .repair,
-            .moved, .rebuilt, .stray:
+            .moved, .rebuilt, .stray, .headerRepair, .tornWrite, .corruption, .interruptedDeletion,
+            .interruptedRebuild, .missingTopicID, .acceptedLoss:
             return nil
         }
     }

@@ -12,7 +12,8 @@ public struct PartitionLeadership: Hashable, Sendable {
     }
 }
 
-/// The reason why a running replica removes or rewrites records, with the evidence for that reason (decision 0507).
+/// The reason why a broker or an offline command removes or rewrites records, with the evidence for that reason
+/// (decision 0507).
 ///
 /// No reason depends on the ISR or on the eligible leader replicas, because a broker's view of these sets can be
 /// outdated.
@@ -53,6 +54,21 @@ public enum RemovalReason: Equatable, Sendable {
     case unassigned
     /// The metadata does not assign the log to this broker, but no metadata record shows that the replica was removed.
     case stray
+    /// A field of a batch header contradicts the manifest, the neighboring batches or the metadata, and is corrected.
+    /// The batch keeps its records.
+    case headerRepair
+    /// Recovery has found invalid bytes that a power loss explains, and no evidence that they were ever durable.
+    case tornWrite(hasValidBatches: Bool)
+    /// Recovery has found corrupt bytes, or has found that the log lacks records that may have been durable.
+    case corruption
+    /// Recovery has found segments below the log's start, whose deletion a crash has interrupted.
+    case interruptedDeletion(below: Offset)
+    /// The log is the old log of a rebuild, and a crash has interrupted its move to the set-aside store.
+    case interruptedRebuild
+    /// The log has no topic ID, so it cannot be assigned to a topic.
+    case missingTopicID
+    /// An operator has accepted the loss of the records with an offline command.
+    case acceptedLoss
 
     /// The leader and the leader epoch whose response justifies the removal, or nil if the reason does not come from a
     /// leader's response.
@@ -62,14 +78,25 @@ public enum RemovalReason: Equatable, Sendable {
             .leaderLogStart(let leadership, _), .rebuilt(let leadership, _):
             leadership
         case .behindRemoteLog, .mirrorCut, .deleteRecords, .retention, .tieringEnded, .uploaded,
-            .compaction, .repair, .moved, .unassigned, .stray:
+            .compaction, .repair, .moved, .unassigned, .stray, .headerRepair, .tornWrite,
+            .corruption,
+            .interruptedDeletion, .interruptedRebuild, .missingTopicID, .acceptedLoss:
             nil
         }
     }
 }
 
-/// The rules that decide whether a running replica may remove or rewrite records, and whether it must keep a copy of
-/// these records (decision 0507).
+/// A decision of the `RemovalPolicy`, which a broker logs and an offline command prints.
+public struct DecidedRemoval: Equatable, Sendable {
+    public let partition: TopicPartition
+    /// The offsets of the records, or nil if the offsets are unknown.
+    public let offsets: Range<Offset>?
+    public let reason: RemovalReason
+    public let decision: RemovalPolicy.Decision
+}
+
+/// The rules that decide whether a broker or an offline command may remove or rewrite records, and whether it must keep
+/// a copy of these records (decision 0507).
 public struct RemovalPolicy: Sendable {
     public enum Decision: Equatable, Sendable {
         case delete
@@ -104,10 +131,45 @@ public struct RemovalPolicy: Sendable {
     }
 
     /// Decides whether the records at `offsets` are deleted, set aside or kept, given the reason for their removal.
-    public func decide(on offsets: Range<Offset>, _ reason: RemovalReason) -> Decision {
-        guard reason.leadership == nil || reason.leadership == followed,
-            offsets.upperBound <= endOfEvidence(for: reason) ?? offsets.upperBound
-        else { return .refuse }
+    /// Call this method before the log changes.
+    ///
+    /// - Parameters:
+    ///   - offsets: The offsets of the records, or nil if the offsets are unknown.
+    ///   - report: Receives the decision, unless `offsets` is empty or the removal is postponed.
+    public func decide(
+        on offsets: Range<Offset>?, in partition: TopicPartition, _ reason: RemovalReason,
+        report: (DecidedRemoval) -> Void
+    ) -> Decision {
+        let decision = decision(on: offsets, reason)
+        if offsets?.isEmpty != true, decision != .postpone {
+            report(
+                DecidedRemoval(
+                    partition: partition, offsets: offsets, reason: reason, decision: decision))
+        }
+        return decision
+    }
+
+    /// Decides on a removal by log recovery or by an offline command. Returns true if the records must be set aside.
+    ///
+    /// These callers have no leader and no metadata, and cannot continue without the removal. A refusal therefore shows
+    /// a bug in the caller, and ends the process before the log changes.
+    @discardableResult
+    public static func decideInRecovery(
+        on offsets: Range<Offset>?, in partition: TopicPartition, _ reason: RemovalReason,
+        report: (DecidedRemoval) -> Void
+    ) -> Bool {
+        let policy = RemovalPolicy(
+            following: nil, highWatermark: .zero, isDeletionHeld: false, isSetAsideEnabled: true)
+        let decision = policy.decide(on: offsets, in: partition, reason, report: report)
+        precondition(decision.isPermitted, "recovery must have evidence for a removal")
+        return decision == .setAside
+    }
+
+    private func decision(on offsets: Range<Offset>?, _ reason: RemovalReason) -> Decision {
+        guard reason.leadership == nil || reason.leadership == followed else { return .refuse }
+        if let end = endOfEvidence(for: reason), offsets?.upperBound ?? Offset(.max) > end {
+            return .refuse
+        }
         switch reason {
         case .diverged(_, let mayBeCommitted), .outsideLeaderLog(_, let mayBeCommitted),
             .behindRemoteLog(_, let mayBeCommitted):
@@ -120,9 +182,13 @@ public struct RemovalPolicy: Sendable {
             // unclean election.
             return isDeletionHeld || isSetAsideEnabled ? .setAside : .delete
         case .retention, .uploaded, .compaction: return isDeletionHeld ? .postpone : .delete
-        case .leaderLogStart, .deleteRecords, .tieringEnded, .repair, .moved: return .delete
-        case .unassigned: return isDeletionHeld && !offsets.isEmpty ? .setAside : .delete
-        case .stray: return .setAside
+        case .leaderLogStart, .deleteRecords, .tieringEnded, .repair, .moved, .headerRepair,
+            .interruptedDeletion:
+            return .delete
+        case .unassigned: return isDeletionHeld && offsets?.isEmpty != true ? .setAside : .delete
+        case .tornWrite(let hasValidBatches): return hasValidBatches ? .setAside : .delete
+        case .stray, .corruption, .interruptedRebuild, .missingTopicID, .acceptedLoss:
+            return .setAside
         }
     }
 
@@ -130,11 +196,13 @@ public struct RemovalPolicy: Sendable {
     private func endOfEvidence(for reason: RemovalReason) -> Offset? {
         switch reason {
         case .leaderLogStart(_, let end), .behindRemoteLog(let end, _), .moved(let end),
-            .rebuilt(_, let end):
+            .rebuilt(_, let end), .interruptedDeletion(let end):
             end
         case .deleteRecords(let end), .uploaded(let end): min(end, highWatermark)
         case .retention, .compaction: highWatermark
-        case .diverged, .outsideLeaderLog, .mirrorCut, .tieringEnded, .repair, .unassigned, .stray:
+        case .diverged, .outsideLeaderLog, .mirrorCut, .tieringEnded, .repair, .unassigned, .stray,
+            .headerRepair, .tornWrite, .corruption, .interruptedRebuild, .missingTopicID,
+            .acceptedLoss:
             nil
         }
     }
@@ -160,7 +228,29 @@ extension RemovalReason: CustomStringConvertible {
             "a copy from \(sender) that ends at \(end.rawValue) is complete"
         case .unassigned: "the topic was deleted, or the replica was reassigned"
         case .stray: "the metadata does not assign this log to this broker"
+        case .headerRepair: "a batch header has a corrupt field"
+        case .tornWrite: "recovery has found a torn write"
+        case .corruption: "recovery has found corrupt or missing records"
+        case .interruptedDeletion(let end): "a deletion below \(end.rawValue) was interrupted"
+        case .interruptedRebuild: "a rebuild has replaced this log"
+        case .missingTopicID: "the log has no topic ID"
+        case .acceptedLoss: "an operator has accepted the loss"
         }
+    }
+}
+
+extension DecidedRemoval: CustomStringConvertible {
+    public var description: String {
+        let records =
+            offsets.map { "offsets \($0.lowerBound.rawValue) to \($0.upperBound.rawValue - 1)" }
+            ?? "data at unknown offsets"
+        let action =
+            switch decision {
+            case .delete: reason == .headerRepair ? "correcting" : "deleting"
+            case .setAside: "setting aside"
+            case .postpone, .refuse: "keeping"
+            }
+        return "\(partition): \(action) \(records) (\(reason))."
     }
 }
 

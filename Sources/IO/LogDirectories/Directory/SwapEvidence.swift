@@ -10,11 +10,25 @@ public struct SwapEvidence {
     private let deletedLogs: Set<Substring>
     private let deletedPartitions: Set<Substring>
     private let currentPartitions: Set<Substring>
+    /// The current logs, by the prefix that the name of a deleted log of the same partition has.
+    private let currentLogs: [Substring: [(partition: TopicPartition, path: String)]]
 
     public init(in contents: some Collection<LogDirectory.Contents>) {
         deletedLogs = Set(contents.flatMap(\.deleted).map(Self.nameWithoutSuffix))
         deletedPartitions = Set(deletedLogs.map(Self.partitionName))
         currentPartitions = Set(contents.flatMap { $0.logs.map { $0.partition.description[...] } })
+        currentLogs = Dictionary(grouping: contents.flatMap(\.logs)) {
+            Self.partitionName(
+                Self.nameWithoutSuffix(LogDirectoryName.deleted($0.partition, .zero)))
+        }
+    }
+
+    /// Returns the current logs that may have replaced the deleted log at `path`, in the order of their paths.
+    public func possibleReplacements(ofLogAt path: String)
+        -> [(partition: TopicPartition, path: String)]
+    {
+        currentLogs[Self.partitionName(Self.nameWithoutSuffix(path)), default: []]
+            .sorted { $0.path < $1.path }
     }
 
     /// Returns true if the future log at `path` is complete. The proof is a deleted log with the same unique ID.

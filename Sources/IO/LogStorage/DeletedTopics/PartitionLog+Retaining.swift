@@ -1,5 +1,6 @@
 public import Model
 public import Ports
+public import Replication
 
 /// The methods that retain the log of a deleted topic, and restore that log after an undeletion (decision 0154).
 extension PartitionLog {
@@ -73,7 +74,8 @@ extension PartitionLog {
     ///   would adopt its log start offset.
     public static func verifyForRestore(
         at path: String, as name: TopicPartition, topicID: TopicID, state: DeletedLogState?,
-        on fileSystem: any FileSystem, now: Timestamp
+        on fileSystem: any FileSystem, now: Timestamp,
+        reportRemoval: @escaping (DecidedRemoval) -> Void = { _ in }
     ) throws(LogError) -> DeletedLogState {
         let metadata = PartitionMetadataFile(in: path, on: fileSystem)
         try onDisk { () throws(FileError) in
@@ -86,9 +88,10 @@ extension PartitionLog {
         // Recovery sets a corrupt tail aside instead of skipping the corrupt batches. The copy is then shorter than an
         // intact copy, so it does not lead. The log is two levels below the store's directory.
         let storeDirectory = PathName.parent(of: PathName.parent(of: path))
-        let salvage = SalvagePolicy(
+        var salvage = SalvagePolicy(
             store: SetAsideStore(in: PathName.parent(of: storeDirectory), on: fileSystem),
             highWatermark: state?.highWatermark ?? .zero, repairsSegments: false)
+        salvage.reportRemoval = reportRemoval
         let log = try open(
             name, topicID: topicID, in: path, history: history, salvage: salvage, on: fileSystem,
             now: now)

@@ -49,10 +49,6 @@ struct ClosedLogs {
             _ = try log.acceptDamage(now: handOver.now)
         }
         try log.close()
-        let store = SetAsideStore(in: directory.path, on: directory.fileSystem)
-        _ = try onDisk { [log, handOver] () throws(FileError) in
-            try store.moveInLog(replacedBy: log, now: handOver.now, uniqueID: handOver.random)
-        }
         let closed = LogCheckpointState(
             recoveryPoint: log.recoveryPoint, logStartOffset: log.earliestOffset,
             cleanedUpTo: log.cleanedUpTo)
@@ -67,6 +63,7 @@ struct ClosedLogs {
             store: SetAsideStore(in: directory.path, on: directory.fileSystem),
             highWatermark: contents.highWatermarks[name] ?? .zero, repairsSegments: true)
         salvage.acceptsLoss = acceptsLoss
+        salvage.reportRemoval = handOver.reportRemoval
         var configuration = LogConfiguration()
         configuration.adoptsRemoteSegments = handOver.adoptsRemoteSegments
         return try PartitionLog.open(

@@ -1,5 +1,6 @@
 public import Model
 internal import Ports
+public import Replication
 
 /// The procedure that makes the log directories of a stopped node ready for Apache Kafka (decision 0508). It recovers
 /// the logs as a startup does, and closes them as a clean shutdown does. All methods block on disk I/O.
@@ -26,6 +27,8 @@ public struct OfflineHandOver {
     public var acceptsLoss = false
     /// True if the node uses tiered storage.
     public var adoptsRemoteSegments = false
+    /// Receives each decision of the `RemovalPolicy`.
+    public var reportRemoval: (DecidedRemoval) -> Void = { _ in }
 
     private let directories: [(directory: LogDirectory, id: DirectoryID)]
     private let hasAllDirectories: Bool
@@ -63,6 +66,9 @@ public struct OfflineHandOver {
         // the only proof that its future log is complete.
         forEachPendingDirectory { run, directory, _ throws(LogError) in
             try run.completeSwaps(in: directory)
+        }
+        forEachPendingDirectory { run, directory, _ throws(LogError) in
+            try run.setAsideRebuiltLogs(in: directory)
         }
         forEachPendingDirectory { run, directory, _ throws(LogError) in
             run.outcomes[directory.path] = try run.handOver(directory)
@@ -121,6 +127,18 @@ public struct OfflineHandOver {
         }
     }
 
+    /// Moves the old log of each interrupted rebuild into the set-aside store.
+    private func setAsideRebuiltLogs(in directory: LogDirectory) throws(LogError) {
+        let evidence = SwapEvidence(in: contents.values)
+        let store = SetAsideStore(in: directory.path, on: directory.fileSystem)
+        for path in contents[directory.path]?.deleted ?? [] {
+            _ = try onDisk { () throws(FileError) in
+                try store.moveInIfRebuilt(
+                    logAt: path, evidence, now: now, uniqueID: random, reportRemoval: reportRemoval)
+            }
+        }
+    }
+
     private func handOver(_ directory: LogDirectory) throws(LogError) -> Outcome {
         guard let own = contents[directory.path], let journal = journals[directory.path] else {
             preconditionFailure("a directory without a result must have replayed its journal")
@@ -142,7 +160,9 @@ public struct OfflineHandOver {
             _ = try journal.setAsideStrandedEntries(now: now, random: random)
         }
         let unpromoted = orphans.filter { directory.fileSystem.exists($0.path) }
-        try setAside(closing.unusableLogs + unpromoted, in: directory)
+        try renameAsStray(closing.unusableLogs, in: directory, .missingTopicID)
+        try renameAsStray(unpromoted, in: directory, .acceptedLoss)
+        try setAsideStrayLogs(in: directory)
         try closing.writeCheckpoints()
         let removable = SwapEvidence(in: contents.values)
             .removable(own.deleted, areAllDirectoriesReadable: areAllDirectoriesReadable)
@@ -178,15 +198,20 @@ public struct OfflineHandOver {
         return promoted
     }
 
-    /// Moves `logs` and all stray logs into the set-aside store, where Kafka does not load them. Kafka opens stray
-    /// logs, and a torn file in a stray log would take the directory offline.
-    private func setAside(
-        _ logs: [(partition: TopicPartition, path: String)], in directory: LogDirectory
+    private func renameAsStray(
+        _ logs: [(partition: TopicPartition, path: String)], in directory: LogDirectory,
+        _ reason: RemovalReason
     ) throws(LogError) {
         for (name, path) in logs {
+            RemovalPolicy.decideInRecovery(on: nil, in: name, reason, report: reportRemoval)
             let stray = LogDirectoryName.stray(name, UUID.random(random))
             _ = try PartitionLog.rename(path, to: stray, on: directory.fileSystem)
         }
+    }
+
+    /// Moves all stray logs into the set-aside store. Kafka opens stray logs, and a torn file in a stray log would take
+    /// the directory offline.
+    private func setAsideStrayLogs(in directory: LogDirectory) throws(LogError) {
         let store = SetAsideStore(in: directory.path, on: directory.fileSystem)
         _ = try onDisk { () throws(FileError) in
             try store.moveStrayLogsIn(now: now, uniqueID: random)

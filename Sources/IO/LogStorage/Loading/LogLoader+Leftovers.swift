@@ -1,6 +1,7 @@
 internal import Model
 internal import Ports
 internal import Records
+internal import Replication
 
 /// The cleanup after operations that a crash has interrupted.
 extension LogLoader {
@@ -41,6 +42,8 @@ extension LogLoader {
 
     /// Removes the `files` below `end`, which belong to segments that the log had deleted before the crash.
     func completeDeletion(below end: Offset, _ files: Set<SegmentFileName>) throws(LogError) {
+        let start = files.filter { $0.kind == .log }.map(\.offset).reduce(end, min)
+        decideRemoval(of: start..<end, .interruptedDeletion(below: end))
         // The manifest already records the deletion, but a killed process may not have synced that change. Sync the
         // manifest before the files are removed, so that a later startup does not report the segments as lost.
         try local.manifest.store(by: .now, claim: { _ in })

@@ -3,10 +3,22 @@ internal import Model
 internal import Ports
 internal import ProducerState
 internal import Records
+internal import Replication
 
 /// The steps of recovery that change or remove batches. Each step first copies the old bytes to the set-aside store,
 /// which keeps removed data for an operator.
 extension LogLoader {
+    /// Passes a removal to the `RemovalPolicy`, and returns true if the records must be set aside. Call this method
+    /// before the log changes.
+    ///
+    /// - Parameter offsets: The offsets of the records, or nil for bytes that contain no valid batch.
+    @discardableResult
+    func decideRemoval(of offsets: Range<Offset>?, _ reason: RemovalReason) -> Bool {
+        RemovalPolicy.decideInRecovery(on: offsets, in: log.partition, reason) {
+            salvage?.reportRemoval($0)
+        }
+    }
+
     // MARK: Cutting the log
 
     /// Ends the log at `point`, which is in the active segment, and removes the `later` segments.
@@ -30,8 +42,9 @@ extension LogLoader {
             end = try search.chain(from: 0).nextOffset ?? segment.baseOffset
         }
         let removed = point.position..<max(point.position, search?.end ?? 0)
-        // Keep a copy of the removed bytes, unless they are only the remains of a torn write without a valid batch.
-        if end != nil || isLoss {
+        let offsets = end.flatMap { $0 > point.offset ? point.offset..<$0 : nil }
+        let reason: RemovalReason = isLoss ? .corruption : .tornWrite(hasValidBatches: end != nil)
+        if !removed.isEmpty || !moved.isEmpty, decideRemoval(of: offsets, reason) {
             // The offsets of a corrupt batch are unreliable. The copy's file is named after its first offset, so cap
             // that offset. The name could otherwise collide with a later segment that moves into the same set-aside
             // directory.
@@ -58,7 +71,9 @@ extension LogLoader {
     /// Removes the invalid bytes after the last batch of a sealed segment.
     func removeRemainder(of segment: Segment) throws(LogError) {
         let search = try Self.search(in: segment)
-        try keepForDiagnosis(segment.size..<search.end, of: segment, at: segment.recordsEnd)
+        if decideRemoval(of: nil, .corruption) {
+            try keepForDiagnosis(segment.size..<search.end, of: segment, at: segment.recordsEnd)
+        }
         try segment.truncateFile(to: segment.size)
         try syncing { () throws(FileError) in try search.file.sync() }
     }
@@ -77,6 +92,7 @@ extension LogLoader {
         for item in examined where !item.corrections.isEmpty {
             defer { item.segment.release() }
             for (patch, offset) in item.corrections {
+                decideRemoval(of: offset..<offset.next, .headerRepair)
                 try keepForDiagnosis(patch.batch, of: item.segment, at: offset)
                 try patch.write(to: try item.segment.file())
                 log.recoveryReport.repairedHeaders.append(offset)
@@ -101,9 +117,13 @@ extension LogLoader {
         }
         for (segment, parts) in replacements {
             for (damage, _) in parts {
-                try setAside(
-                    log.tail(damage.offsets, copying: damage.bytes, of: segment, moving: []),
-                    .committed)
+                if decideRemoval(
+                    of: damage.offsets, salvage.acceptsLoss ? .acceptedLoss : .corruption)
+                {
+                    try setAside(
+                        log.tail(damage.offsets, copying: damage.bytes, of: segment, moving: []),
+                        .committed)
+                }
                 log.recoveryReport.skippedOffsets.append(damage.offsets)
             }
             if !salvage.acceptsLoss {

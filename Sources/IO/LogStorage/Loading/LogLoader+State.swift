@@ -2,6 +2,7 @@ internal import Model
 internal import Ports
 internal import ProducerState
 internal import Records
+internal import Replication
 
 /// The last part of loading: the state that is derived from the remaining segments.
 extension LogLoader {
@@ -25,6 +26,9 @@ extension LogLoader {
         log.logStartOffset = max(evidence.startOffset, local.segments[0].baseOffset)
         guard log.logStartOffset <= log.logEndOffset else {
             // All remaining records lie below the log start offset, so the log restarts empty at that offset.
+            decideRemoval(
+                of: min(local.segments[0].baseOffset, log.logEndOffset)..<log.logEndOffset,
+                .interruptedDeletion(below: log.logStartOffset))
             return try log.truncateFully(andStartAt: log.logStartOffset, now: now)
         }
         try restoreOffsets(evidence, recoveryPoint: recoveryPoint)

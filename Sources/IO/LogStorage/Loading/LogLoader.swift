@@ -10,7 +10,7 @@ internal import Records
 ///
 /// The `RecoveryPlanner` decides which batches the log keeps, and no batch is removed before the planner has returned
 /// its plan. If no other replica can supply a corrupt batch, the loader corrects or replaces the batch itself, and the
-/// log is then loaded again.
+/// log is then loaded again. The `RemovalPolicy` decides which of the removed bytes are set aside.
 struct LogLoader {
     let log: PartitionLog
     let history: LogCheckpointState

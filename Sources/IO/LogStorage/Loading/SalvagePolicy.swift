@@ -1,13 +1,16 @@
 public import Model
+public import Replication
 
 /// The settings with which log recovery preserves the data that it finds corrupt.
-public struct SalvagePolicy: Sendable {
+public struct SalvagePolicy {
     let store: SetAsideStore
     let highWatermark: Offset
     let repairsSegments: Bool
     /// True if an operator accepts the loss of all corrupt batches. Recovery then reads the whole log, and replaces the
     /// batches that it cannot correct with batches without records.
     public var acceptsLoss = false
+    /// Receives each decision of the `RemovalPolicy` before recovery changes the log.
+    public var reportRemoval: (DecidedRemoval) -> Void = { _ in }
 
     /// - Parameters:
     ///   - store: receives every byte that recovery removes or changes, except for the remains of a torn write.

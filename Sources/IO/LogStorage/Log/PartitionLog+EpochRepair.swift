@@ -17,9 +17,14 @@ extension PartitionLog {
     ///
     /// The lower epoch could hide a divergence from another replica. If other replicas exist, this method therefore
     /// marks the batches as unreliable first.
-    public func lowerLeaderEpochs(above current: LeaderEpoch) throws(LogError) -> Bool {
+    ///
+    /// - Parameter isPermitted: Receives the offsets of the batches before they change, and can prevent the change.
+    public func lowerLeaderEpochs(
+        above current: LeaderEpoch, isPermitted: (Range<Offset>) -> Bool = { _ in true }
+    ) throws(LogError) -> Bool {
         guard let first = firstEpoch(above: current), isUnconfirmed(first),
-            let batches = try lastBatches(from: first.startOffset)
+            let batches = try lastBatches(from: first.startOffset),
+            isPermitted(first.startOffset..<logEndOffset)
         else { return false }
         try writeTail()
         let epoch = epochs.entries.last { $0.epoch <= current }?.epoch ?? .zero

@@ -77,13 +77,15 @@ extension PartitionLog {
     /// Copies `loss` and `needsRebuild` from `source` to this log, which must be a complete replacement of `source`.
     /// The next flush makes the change durable.
     ///
-    /// - Parameter isRebuilt: True if this log has the leader's batches in place of the unreliable records.
+    /// - Parameter isRebuilt: True if this log has the leader's batches in place of the unreliable records. The
+    ///   manifest stores this value, so that a startup can complete an interrupted swap.
     public func inheritHealth(of source: PartitionLog, isRebuilt: Bool) throws(LogError) {
         try setNeedsRebuild(source.needsRebuild && !isRebuilt)
         var inherited = source.loss
         if isRebuilt { inherited?.unreliableOffset = nil }
-        guard loss != inherited else { return }
+        guard loss != inherited || manifestHead.isRebuilt != isRebuilt else { return }
         loss = inherited
+        local.manifest.edit { $0.isRebuilt = isRebuilt }
         if isOnDisk { try local.storeManifest(by: .nextFlush) }
     }
 

@@ -1,5 +1,6 @@
 public import Model
 public import Ports
+public import Replication
 
 extension SetAsideStore {
     /// Moves the stray logs of the log directory into the store, and returns their entries.
@@ -27,24 +28,40 @@ extension SetAsideStore {
         return entries
     }
 
-    /// Completes an interrupted rebuild, in which `replacement` has replaced an old log, by moving the old log into the
-    /// set-aside store. Returns the new entry, or nil if `replacement` has no such old log.
+    /// Moves the deleted log at `source` into the store if it is the old log of a rebuild. Returns the new entry, or nil
+    /// for any other deleted log. A process that stops during the swap or just after it leaves such an old log.
     ///
-    /// The old log is found by its name, which contains the ID of `replacement`. Only a rebuild leaves both logs in one
-    /// log directory.
-    public func moveInLog(
-        replacedBy replacement: PartitionLog, now: Timestamp, uniqueID: () -> UInt64
+    /// The name of the old log has the ID of its replacement, which can be in any log directory. The replacement's
+    /// manifest distinguishes a rebuild from a move.
+    public func moveInIfRebuilt(
+        logAt source: String, _ evidence: SwapEvidence, now: Timestamp, uniqueID: () -> UInt64,
+        reportRemoval: (DecidedRemoval) -> Void
     ) throws(FileError) -> SetAsideEntry? {
-        let name = replacement.partition
-        let source = PathName.join(
-            logDirectory, LogDirectoryName.deleted(name, replacement.manifestHead.logID.uuid))
-        guard fileSystem.exists(source) else { return nil }
-        var entry = SetAsideEntry(
-            .logReset, of: name, topicID: replacement.topicID, offsets: nil, at: now,
-            uniqueID: uniqueID())
-        entry.impact = .possiblyCommitted
-        try moveIn(logAt: source, as: entry)
-        return entry
+        for (name, path) in evidence.possibleReplacements(ofLogAt: source) {
+            guard let head = try ManifestHead.read(in: path, on: fileSystem), head.isRebuilt,
+                PathName.name(of: source) == LogDirectoryName.deleted(name, head.logID.uuid),
+                RemovalPolicy.decideInRecovery(
+                    on: nil, in: name, .interruptedRebuild, report: reportRemoval)
+            else { continue }
+            var entry = SetAsideEntry(
+                .logReset, of: name, topicID: try topicID(ofLogAt: path), offsets: nil, at: now,
+                uniqueID: uniqueID())
+            entry.impact = .possiblyCommitted
+            try moveIn(logAt: source, as: entry)
+            return entry
+        }
+        return nil
+    }
+
+    /// Returns the topic ID of the log at `path`, or nil if its `partition.metadata` is missing or corrupt.
+    private func topicID(ofLogAt path: String) throws(FileError) -> TopicID? {
+        do throws(LogError) {
+            return try PartitionMetadataFile(in: path, on: fileSystem).read()
+        } catch .file(let error) {
+            throw error
+        } catch {
+            return nil
+        }
     }
 
     /// Adds a log's topic id and offsets to `entry`. A value that cannot be read stays unknown.

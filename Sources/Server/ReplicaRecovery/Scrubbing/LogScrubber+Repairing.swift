@@ -51,6 +51,10 @@ extension LogScrubber {
         _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption, isFirstReport: Bool,
         otherwise: @escaping (LogScrubber) -> Void
     ) {
+        let offsets = corruption.offset..<max(corruption.offset, corruption.end)
+        guard run.partition.decideRemoval(of: offsets, .headerRepair).isPermitted else {
+            return otherwise(self)
+        }
         let (bound, scan) = (LoopBound((self, run, otherwise), on: context.loop), run.scan)
         run.partition.runOnCleanerThread {
             let result = Result { () throws(LogError) in try scan.repairHeader() }

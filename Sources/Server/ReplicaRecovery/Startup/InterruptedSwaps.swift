@@ -37,6 +37,31 @@ struct InterruptedSwaps {
         }
     }
 
+    /// Moves the old log of each interrupted rebuild into the set-aside store. Call this method after
+    /// `promoteFutureLogs`. Returns the paths of the deleted logs that must not be removed.
+    func setAsideRebuiltLogs(_ contents: Contents) -> Set<String> {
+        let (evidence, log) = (SwapEvidence(in: contents.values), node.logging.log("storage"))
+        var kept: Set<String> = []
+        for directory in directories {
+            let store = SetAsideStore(in: directory.path, on: node.world.fileSystem)
+            for path in contents[directory.id]?.deleted ?? [] {
+                do throws(FileError) {
+                    let entry = try store.moveInIfRebuilt(
+                        logAt: path, evidence, now: now, uniqueID: { node.world.entropy.next() },
+                        reportRemoval: log.removalDecided)
+                    guard let entry else { continue }
+                    log.recordsSetAside(entry)
+                } catch {
+                    // A full disk must not prevent the broker from starting. The old log keeps its name, and the next
+                    // startup tries again.
+                    log.warn("setAsideFailed", ["path": path, "cause": error])
+                }
+                kept.insert(path)
+            }
+        }
+        return kept
+    }
+
     /// Returns the deleted logs in `deleted` whose files can be removed now. While a log directory is offline, a
     /// deleted log is kept unless its partition has a current log, because its replacement may be on the failed disk.
     func removable(_ deleted: [String], _ contents: Contents) -> [String] {

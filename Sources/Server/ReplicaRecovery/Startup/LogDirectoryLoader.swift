@@ -125,9 +125,10 @@ final class LogDirectoryLoader: Sendable {
     private func openLog(
         _ name: TopicPartition, _ path: String, _ contents: LogDirectory.Contents, _ index: Int
     ) throws(LogError) -> PartitionLog {
-        let salvage = SalvagePolicy(
+        var salvage = SalvagePolicy(
             store: SetAsideStore(in: open.handle.path, on: node.world.fileSystem),
             highWatermark: contents.highWatermarks[name] ?? .zero, repairsSegments: true)
+        salvage.reportRemoval = log.removalDecided
         var configuration = LogConfiguration()
         configuration.adoptsRemoteSegments = node.configuration.settings.isTieredStorageEnabled
         var history = contents.checkpointState(of: name)
@@ -148,23 +149,7 @@ final class LogDirectoryLoader: Sendable {
         }
 
         if opened.recoveryReport.wasRecovered { reportRecovery(of: opened, name) }
-        if !contents.deleted.isEmpty { setAsideLog(replacedBy: opened) }
         return opened
-    }
-
-    /// Sets aside the old log of a rebuild, if the previous process has stopped between the swap and that step.
-    private func setAsideLog(replacedBy opened: PartitionLog) {
-        let store = SetAsideStore(in: open.handle.path, on: node.world.fileSystem)
-        do throws(FileError) {
-            let entry = try store.moveInLog(replacedBy: opened, now: now) {
-                node.world.entropy.next()
-            }
-            if let entry { log.recordsSetAside(entry) }
-        } catch {
-            // Continue, because a full disk must not prevent the broker from starting. The startup then deletes the old
-            // log.
-            log.warn("setAsideFailed", ["partition": opened.partition, "cause": error])
-        }
     }
 
     private func reportRecovery(of opened: PartitionLog, _ name: TopicPartition) {

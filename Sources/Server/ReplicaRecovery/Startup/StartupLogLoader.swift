@@ -4,6 +4,7 @@ internal import LogStorage
 package import Model
 package import Ports
 internal import Replicas
+internal import Replication
 package import ServerCore
 internal import Synchronization
 internal import Telemetry
@@ -232,6 +233,8 @@ package final class StartupLogLoader: Sendable {
     private func renameAsStray(
         _ name: TopicPartition, in directory: LogDirectoryHandle, because cause: String
     ) throws(LogError) {
+        RemovalPolicy.decideInRecovery(
+            on: nil, in: name, .missingTopicID, report: log.removalDecided)
         let unique = UUID.random { node.world.entropy.next() }
         let path = try PartitionLog.rename(
             directory.path(of: name), to: LogDirectoryName.stray(name, unique),
@@ -286,6 +289,10 @@ package final class StartupLogLoader: Sendable {
         } catch {
             let errorMessage = "\(error)"
             state.withLock { $0.errorMessage = errorMessage }
+        }
+        let kept = interruptedSwaps.setAsideRebuiltLogs(contents)
+        state.withLock { state in
+            state.discarded = state.discarded.mapValues { $0.filter { !kept.contains($0) } }
         }
         renameUnsyncedDuplicates(&contents)
         reportMissingLogs(contents)

@@ -35,11 +35,11 @@ extension DeletedLogRestorer {
         let store = SetAsideStore(in: directory.path, on: context.node.world.fileSystem)
         let (name, id, now) = (restore.name, restore.target.topicID, context.loop.wallTime)
         let bound = LoopBound((self, restore), on: context.loop)
-        directory.background.perform {
+        directory.background.perform { [log = context.node.log] in
             let result = Result { () throws(LogError) in
                 try PartitionLog.verifyForRestore(
                     at: store.logPath(of: entry), as: name, topicID: id, state: deleted.state,
-                    on: store.fileSystem, now: now)
+                    on: store.fileSystem, now: now, reportRemoval: log.removalDecided)
             }
             bound.post { restorer, restore in
                 restorer.verified(restore, result, entry, in: directory)

@@ -3,7 +3,6 @@ package import Model
 internal import Ports
 package import Replication
 internal import ServerCore
-internal import Telemetry
 
 /// The check that a running replica must pass before it removes or rewrites any record (decision 0507).
 extension Partition {
@@ -37,21 +36,6 @@ extension ShardContext {
         let policy = RemovalPolicy(
             following: followed, highWatermark: highWatermark, isDeletionHeld: isDeletionHeld,
             isSetAsideEnabled: node.setAside.isEnabled)
-        let decision = policy.decide(on: offsets, reason)
-        guard !offsets.isEmpty, decision != .postpone else { return decision }
-        let (from, to) = (offsets.lowerBound.rawValue, offsets.upperBound.rawValue)
-        if decision.isPermitted {
-            node.log.info(
-                "removalPermitted",
-                [
-                    "partition": name, "from": from, "to": to, "reason": reason.description,
-                    "isSetAside": decision == .setAside,
-                ])
-        } else {
-            node.log.write(
-                .error, "removalRefused", peer: name.description,
-                ["from": from, "to": to, "reason": reason.description])
-        }
-        return decision
+        return policy.decide(on: offsets, in: name, reason, report: node.log.removalDecided)
     }
 }

@@ -179,7 +179,11 @@ extension Partition {
             }
             if state.leader == context.nodeID { try log.clearUnreliableOffset() }
             let isFollower = state.leader != context.nodeID && state.leader != .none
-            if isOnlyReplica || isFollower, try log.lowerLeaderEpochs(above: state.leaderEpoch) {
+            if isOnlyReplica || isFollower,
+                try log.lowerLeaderEpochs(
+                    above: state.leaderEpoch,
+                    isPermitted: { decideRemoval(of: $0, .headerRepair).isPermitted })
+            {
                 context.node.log.warn(
                     "batchHeaderRepaired", ["partition": name, "field": "leaderEpoch"])
             }

@@ -3,6 +3,7 @@ internal import Health
 public import LogStorage
 public import Ports
 public import Model
+public import Replication
 internal import Synchronization
 public import Telemetry
 
@@ -187,6 +188,25 @@ extension Log {
                 "cause": "A segment file was deleted, emptied or shortened.",
                 "remedy": Remedy.forDamagedRecords(of: partition, on: nil).text,
             ])
+    }
+
+    /// Logs a decision of the `RemovalPolicy`. The value -1 stands for an unknown offset.
+    public func removalDecided(_ removal: DecidedRemoval) {
+        let from = removal.offsets?.lowerBound.rawValue ?? -1
+        let to = removal.offsets?.upperBound.rawValue ?? -1
+        if removal.decision.isPermitted {
+            info(
+                "removalPermitted",
+                [
+                    "partition": removal.partition, "from": from, "to": to,
+                    "reason": removal.reason.description,
+                    "isSetAside": removal.decision == .setAside,
+                ])
+        } else {
+            write(
+                .error, "removalRefused", peer: removal.partition.description,
+                ["from": from, "to": to, "reason": removal.reason.description])
+        }
     }
 
     /// Logs a new set-aside entry. The level depends on whether its records were committed.

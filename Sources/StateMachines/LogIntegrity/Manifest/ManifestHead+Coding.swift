@@ -38,6 +38,7 @@ extension ManifestHead {
         writer.int64(lastSyncedSegment.rawValue)
         writer.bool(needsRebuild)
         writer.bool(loss?.isJournalLost == true)
+        writer.bool(isRebuilt)
         return writer.finish()
     }
 
@@ -78,6 +79,7 @@ extension ManifestHead {
         lastSyncedSegment = Offset(try reader.int64())
         needsRebuild = try reader.bool()
         if try reader.bool() { loss?.isJournalLost = true }
+        isRebuilt = try reader.bool()
     }
 }
 

@@ -41,6 +41,9 @@ public struct ManifestHead: Hashable, Sendable {
     public var isRecoveryPointStale = false
     /// True if the log may lack tombstones or transaction markers that the leader's compaction had already removed.
     public var needsRebuild = false
+    /// True if a rebuild from the leader has created this log. The log that it has replaced must then be set aside,
+    /// whereas the old log of a move is deleted.
+    public var isRebuilt = false
     /// The end offset of the last appended batch that follows an offset gap, or zero if there is no such batch. The log
     /// stores this value before it writes the batch, so recovery accepts the gap even if the manifest does not list the
     /// batch yet.

@@ -78,7 +78,7 @@ struct AcceptLossCommand {
     private func handOver(_ changed: LogDirectory, among directories: RecoveryDirectories) {
         let logDirectories = directories.locked.filter { node.logDirectories.contains($0.path) }
         var handOver = OfflineHandOver(
-            of: logDirectories.map { ($0, directories.ids[$0.path] ?? .zero) }, node)
+            of: logDirectories.map { ($0, directories.ids[$0.path] ?? .zero) }, node, host)
         guard let problem = handOver.run()[changed.path]?.problem(at: changed.path) else { return }
         host.output.line("Martlet can start, but Apache Kafka cannot start yet. \(problem)")
     }
@@ -98,6 +98,7 @@ struct AcceptLossCommand {
         var salvage = SalvagePolicy(
             store: SetAsideStore(in: directory.path, on: host.fileSystem), repairsSegments: true)
         salvage.acceptsLoss = true
+        salvage.reportRemoval = { host.output.line("\($0)") }
         var configuration = LogConfiguration()
         configuration.adoptsRemoteSegments = node.settings.isTieredStorageEnabled
         let now = SystemClock.wall()

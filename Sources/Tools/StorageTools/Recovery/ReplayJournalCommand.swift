@@ -37,7 +37,7 @@ struct ReplayJournalCommand {
                 outcomes[path] = .failed(error)
             }
         }
-        var handOver = OfflineHandOver(of: directories, node)
+        var handOver = OfflineHandOver(of: directories, node, host)
         handOver.acceptsLoss = arguments.has("accept-loss")
         outcomes.merge(handOver.run()) { first, _ in first }
         var problems: [String] = []
@@ -83,13 +83,18 @@ struct ReplayJournalCommand {
 }
 
 extension OfflineHandOver {
-    /// Creates the hand-over of the locked `directories`, which are the readable log directories of `node`.
-    init(of directories: [(directory: LogDirectory, id: DirectoryID)], _ node: NodeConfiguration) {
+    /// Creates the hand-over of the locked `directories`, which are the readable log directories of `node`. The
+    /// hand-over prints each removal of records.
+    init(
+        of directories: [(directory: LogDirectory, id: DirectoryID)], _ node: NodeConfiguration,
+        _ host: ToolContext
+    ) {
         let entropy = LinuxEntropy()
         self.init(
             of: directories, hasAllDirectories: directories.count == node.logDirectories.count,
             now: SystemClock.wall(), random: { entropy.next() })
         adoptsRemoteSegments = node.settings.isTieredStorageEnabled
+        reportRemoval = { host.output.line("\($0)") }
     }
 }
 

@@ -3,6 +3,7 @@ import Journaling
 import Model
 import Ports
 import Records
+import Replication
 import TestSupport
 import Testing
 
@@ -52,12 +53,16 @@ private struct KilledNode {
 
     /// Runs the hand-over, and returns a description of each directory's result.
     @discardableResult
-    func handOver(acceptsLoss: Bool = false, hasAllDirectories: Bool = true) -> [String] {
+    func handOver(
+        acceptsLoss: Bool = false, hasAllDirectories: Bool = true,
+        reportRemoval: @escaping (DecidedRemoval) -> Void = { _ in }
+    ) -> [String] {
         var random = PRNG(seed: UInt64(disk.calls))
         var handOver = OfflineHandOver(
             of: directories, hasAllDirectories: hasAllDirectories, now: 0
         ) { random.next() }
         handOver.acceptsLoss = acceptsLoss
+        handOver.reportRemoval = reportRemoval
         return handOver.run().sorted { $0.key < $1.key }.map {
             switch $0.value {
             case .alreadyReady: "unchanged"
@@ -66,6 +71,13 @@ private struct KilledNode {
             case .failed: "failed"
             }
         }
+    }
+
+    /// Runs the hand-over, and returns the removals that it reports.
+    func reportedRemovals(acceptsLoss: Bool = false) -> [String] {
+        var lines: [String] = []
+        handOver(acceptsLoss: acceptsLoss) { lines.append($0.description) }
+        return lines
     }
 
     func isGuarded(_ path: String) -> Bool { KafkaGuard(in: path, on: disk).exists }
@@ -245,23 +257,64 @@ struct OfflineHandOverTests {
         #expect(highWatermarks[TopicPartition("orders", 0)] == 2)
     }
 
-    @Test
-    func `the hand-over sets aside the old log of a rebuild that was interrupted after its swap`()
+    /// The replacement is in `/a`. The hand-over of `/a` precedes the hand-over of `/b`, and the reverse order occurs
+    /// for the partition 1, whose replacement is in `/b`.
+    @Test(arguments: [(0, "/a"), (0, "/b"), (1, "/a")] as [(Int32, String)], [true, false])
+    func `the hand-over sets aside the old log of a rebuild, and deletes the old log of a move`(
+        old: (partition: Int32, directory: String), isRebuilt: Bool
+    ) throws {
+        let node = try KilledNode()
+        let name = TopicPartition("orders", old.partition)
+        let replacement = try PartitionLog.open(
+            name, topicID: nil, in: node.directories[Int(old.partition)].directory.path(of: name),
+            on: node.disk, now: 0)
+        try replacement.inheritHealth(of: replacement, isRebuilt: isRebuilt)
+        try replacement.flush()
+        let oldName = LogDirectoryName.deleted(name, replacement.manifestHead.logID.uuid)
+        let oldLog = "\(old.directory)/\(oldName)"
+        replacement.closeWithoutSync()
+        node.disk.crash()
+        try node.disk.createDirectory(oldLog, withParents: false)
+        node.disk.write([1], to: "\(oldLog)/\(KilledNode.firstSegment)")
+        #expect(node.reportedRemovals().count == (isRebuilt ? 1 : 0))
+        #expect(!node.isGuarded("/a") && !node.isGuarded("/b") && !node.disk.exists(oldLog))
+        let entries = try SetAsideStore(in: old.directory, on: node.disk).entries()
+        #expect(entries.map(\.entry.reason) == (isRebuilt ? [.logReset] : []))
+        for stored in entries {
+            #expect(stored.entry.topicID == KilledNode.topicID)
+            #expect(node.disk.contents("\(stored.logPath)/\(KilledNode.firstSegment)") == [1])
+        }
+    }
+
+    @Test func `the hand-over reports the removal of a torn write and of a log without a topic ID`()
         throws
     {
         let node = try KilledNode()
-        let name = TopicPartition("orders", 0)
-        let replacement = try PartitionLog.open(
-            name, topicID: nil, in: "/a/orders-0", on: node.disk, now: 0)
-        let oldLog = "/a/\(LogDirectoryName.deleted(name, replacement.manifestHead.logID.uuid))"
-        replacement.closeWithoutSync()
-        try node.disk.createDirectory(oldLog, withParents: false)
-        node.disk.write([1], to: "\(oldLog)/\(KilledNode.firstSegment)")
-        #expect(node.handOver(acceptsLoss: true) == ["ready", "ready"])
-        let entries = try SetAsideStore(in: "/a", on: node.disk).entries()
-        #expect(entries.map(\.entry.reason) == [.logReset])
+        let segment = "/a/orders-0/00000000000000000001.log"
+        let bytes = try #require(node.disk.contents(segment))
+        node.disk.write(bytes + bytes.prefix(5), to: segment)
+        try node.disk.createDirectory("/b/new-0", withParents: false)
+        node.disk.write([], to: "/b/new-0/partition.metadata")
         #expect(
-            entries.map { node.disk.contents("\($0.logPath)/\(KilledNode.firstSegment)") } == [[1]])
+            node.reportedRemovals() == [
+                "orders-0: deleting data at unknown offsets (recovery has found a torn write).",
+                "new-0: setting aside data at unknown offsets (the log has no topic ID).",
+            ])
+    }
+
+    @Test func `the hand-over reports the removal of a corrupt batch whose loss is accepted`()
+        throws
+    {
+        let node = try KilledNode()
+        let segment = "/a/orders-0/00000000000000000001.log"
+        var bytes = try #require(node.disk.contents(segment))
+        bytes[bytes.count / 2 - 3] ^= 0xFF
+        node.disk.write(bytes, to: segment)
+        try node.disk.remove("/a/orders-0/\(KilledNode.firstSegment)")
+        #expect(
+            node.reportedRemovals(acceptsLoss: true) == [
+                "orders-0: setting aside offsets 1 to 1 (an operator has accepted the loss)."
+            ])
     }
 
     @Test func `the hand-over keeps the old log if it cannot complete the swap`() throws {

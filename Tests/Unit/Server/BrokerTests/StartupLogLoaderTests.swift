@@ -141,12 +141,12 @@ struct LogLoadingTests {
     }
 
     /// The replacement still has the name of a future log if the crash was between the two renames.
-    @Test(arguments: [false, true])
+    @Test(arguments: [false, true], [0, 1])
     func `a startup sets aside the old log of a rebuild that was interrupted in its swap`(
-        isRenamed: Bool
+        isRenamed: Bool, directoryOfReplacement: Int
     ) throws {
         let (id, name) = (TopicID(UUID(high: 3, low: 4)), TopicPartition("events", 0))
-        let (handle, logID) = (directories[0].handle, UUID(high: 5, low: 6))
+        let (handle, logID) = (directories[directoryOfReplacement].handle, UUID(high: 5, low: 6))
         let paths = [
             isRenamed ? handle.path(of: name) : handle.path(ofFuture: name, logID),
             "/data/\(LogDirectoryName.deleted(name, logID))",
@@ -156,6 +156,7 @@ struct LogLoadingTests {
             let log = try PartitionLog.open(
                 name, topicID: id, in: path, newID: LogIdentity(logID), on: disk, now: 0)
             try VirtualReplica.append(0, to: log)
+            try log.inheritHealth(of: log, isRebuilt: path == paths[0])
             try log.close()
         }
         _ = try start()

@@ -15,7 +15,7 @@ struct RemovalPolicyTests {
         RemovalPolicy(
             following: Self.current, highWatermark: 100, isDeletionHeld: isHeld,
             isSetAsideEnabled: isSetAsideEnabled
-        ).decide(on: 0..<end, reason)
+        ).decide(on: 0..<end, in: TopicPartition("orders", 0), reason) { _ in }
     }
 
     @Test func `the response of a former leader permits no removal`() {
@@ -32,7 +32,7 @@ struct RemovalPolicyTests {
         arguments: [
             .retention, .compaction, .deleteRecords(below: 200), .uploaded(below: 200),
             .leaderLogStart(current, 100), .moved(end: 100), .rebuilt(current, end: 100),
-            .behindRemoteLog(end: 100, mayBeCommitted: true),
+            .behindRemoteLog(end: 100, mayBeCommitted: true), .interruptedDeletion(below: 100),
         ] as [RemovalReason])
     func `a removal ends at the high watermark or at the offset of its evidence`(
         reason: RemovalReason
@@ -50,6 +50,31 @@ struct RemovalPolicyTests {
         #expect(decide(.rebuilt(Self.current, end: 100)) == .setAside)
         #expect(decide(.rebuilt(Self.current, end: 100), isSetAsideEnabled: false) == .delete)
         #expect(decide(.moved(end: 100)) == .delete)
+    }
+
+    @Test func `recovery deletes a torn write only if it contains no valid batch`() {
+        let reasons: [RemovalReason] = [
+            .tornWrite(hasValidBatches: false), .tornWrite(hasValidBatches: true), .corruption,
+            .interruptedRebuild, .missingTopicID, .acceptedLoss,
+        ]
+        var lines: [String] = []
+        let areSetAside = reasons.map { reason in
+            RemovalPolicy.decideInRecovery(on: 3..<5, in: TopicPartition("orders", 0), reason) {
+                lines.append($0.description)
+            }
+        }
+        #expect(areSetAside == [false, true, true, true, true, true])
+        #expect(lines.count == reasons.count)
+        #expect(
+            lines.last
+                == "orders-0: setting aside offsets 3 to 4 (an operator has accepted the loss).")
+    }
+
+    @Test func `a reason that names an offset permits no removal of unknown offsets`() {
+        let policy = RemovalPolicy(
+            following: nil, highWatermark: 100, isDeletionHeld: false, isSetAsideEnabled: true)
+        let decision = policy.decide(on: nil, in: TopicPartition("orders", 0), .retention) { _ in }
+        #expect(decision == .refuse)
     }
 
     @Test func `a deletion hold keeps all records except the records that a user has named`() {
