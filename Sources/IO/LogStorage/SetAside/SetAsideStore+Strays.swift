@@ -28,8 +28,8 @@ extension SetAsideStore {
         return entries
     }
 
-    /// Moves the deleted log at `source` into the store if it is the old log of a rebuild. Returns the new entry, or nil
-    /// for any other deleted log. A process that stops during the swap or just after it leaves such an old log.
+    /// Moves the deleted log at `source` into the store if it is the old log of a rebuild. Returns the new entry, or
+    /// nil for any other deleted log. A process that stops during the swap or just after it leaves such an old log.
     ///
     /// The name of the old log has the ID of its replacement, which can be in any log directory. The replacement's
     /// manifest distinguishes a rebuild from a move.
