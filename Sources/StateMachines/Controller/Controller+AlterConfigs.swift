@@ -47,10 +47,10 @@ extension Controller {
 
     /// Handles the legacy AlterConfigs, which replaces all configs of a resource and deletes the keys that it omits.
     ///
-    /// Three kinds of configs are kept even if the request omits them: the configs of the balancer, of a quorum
-    /// recovery, and of the state of tiered storage. Otherwise a client that replaces other configs could cancel a
-    /// broker's drain or confirm a recovery by accident. A value for `balancer.state` is ignored, so that a client
-    /// cannot write back an outdated state.
+    /// Martlet's stored state is kept even if the request omits it, because DescribeConfigs does not list that state.
+    /// The balancer's settings and `remote.log.storage.read.only` are kept too, so that a client that replaces other
+    /// configs cannot change the balancer or unlock a bucket by accident. A value for `balancer.state` is ignored, so
+    /// that a client cannot write back an outdated state.
     public mutating func replaceConfigs(
         _ resources: [(resource: ConfigResource, configs: [(name: String, value: String?)])],
         validateOnly: Bool, isForwarded: Bool = true
@@ -58,12 +58,10 @@ extension Controller {
         let alterations = resources.map { resource, configs in
             let isBroker = resource.kind == .broker
             let configs = configs.filter { !isBroker || $0.name != BalancerState.key }
-            let named = Set(configs.map(\.name))
-                .union([DeletionHold.configName, DeletionHold.recoveryOffsetConfigName])
-                .union(Self.tieredStorageStateConfigs)
+            let named = Set(configs.map(\.name)).union(["remote.log.storage.read.only"])
             let present = image.config(of: resource).keys.filter {
-                !named.contains($0) && !(isBroker && BalancerRequests.isBalancerConfig($0))
-                    && !DeletedTieredTopics.isConfig($0)
+                !named.contains($0) && !SettingTables.isStoredState($0)
+                    && !(isBroker && BalancerRequests.isBalancerConfig($0))
             }
             return ConfigAlteration(
                 resource,

@@ -1,4 +1,3 @@
-internal import Configuration
 internal import InternalRecords
 internal import Metadata
 internal import Model
@@ -9,13 +8,6 @@ extension Controller {
     /// The highest initial leader epoch of a topic that is created from existing remote segments. The limit leaves
     /// enough epochs for later elections.
     private static let attachedEpochMax = LeaderEpoch(Int32.max / 2)
-
-    /// The configs that store the state of tiered storage. The legacy AlterConfigs request keeps these configs even if
-    /// a client omits them.
-    static let tieredStorageStateConfigs = [
-        "remote.log.storage.owner.tokens", "remote.log.storage.read.only",
-        RestoreSettings.boundaryName,
-    ]
 
     /// Records which of the deleted topics may have remote segments, so that a broker can delete the segments even if
     /// it has not seen the deletion (docs/design/tiered-storage.md).

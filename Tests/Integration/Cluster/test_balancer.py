@@ -12,6 +12,7 @@ import unittest
 from confluent_kafka import Producer
 
 from support.checker import Load, check
+from support.clients.raw_client import RawClient
 from support.cluster import BINARY, Cluster, run
 from support.security.logins import LoginCluster
 
@@ -93,13 +94,18 @@ class BalancerTest(unittest.TestCase):
         for entity in (["--entity-type", "brokers", "--entity-default"], ["--entity-type", "topics"]):
             self.wait_until(
                 "the throttles are removed",
-                lambda: (
-                    not any(
-                        word in self.tool("configs", "--describe", *entity).stdout
-                        for word in ("replication.throttled", "balancer.request.throttle")
-                    )
-                ),
+                lambda: "replication.throttled" not in self.tool("configs", "--describe", *entity).stdout,
             )
+        self.wait_until("the requested throttle is removed", lambda: not self.has_requested_throttle())
+
+    def has_requested_throttle(self):
+        """Requests the config by name, because DescribeConfigs does not list stored state."""
+        node = next(node for node in self.cluster.nodes.values() if node.process and node.process.poll() is None)
+        resource = {"ResourceType": 4, "ResourceName": "", "ConfigurationKeys": ["balancer.request.throttle"]}
+        with RawClient(node.port) as client:
+            (result,) = client.call("DescribeConfigs", 4, Resources=[resource])["Results"]
+        self.assertEqual(result["ErrorCode"], 0)
+        return bool(result["Configs"])
 
 
 class ReplicationFactor(BalancerTest):

@@ -5,15 +5,18 @@ internal import WireMessages
 
 extension Admin {
     /// Returns each resource's configuration entries with their sources, sorted by name.
+    ///
+    /// - Parameter keys: The names of the entries to return, or nil for all settings. A broker returns Martlet's stored
+    ///   state only if `keys` names that state.
     public func describeConfigs(
-        _ resources: [ConfigResource]
+        _ resources: [ConfigResource], keys: [String]? = nil
     ) async throws(ClientError) -> [(resource: ConfigResource, entries: [ConfigEntry])] {
         var described: [(resource: ConfigResource, entries: [ConfigEntry])] = []
         for resource in resources {
             let found = try await retrying("describing configs") {
                 remaining throws(ClientError) -> Result<[ConfigEntry], ClientError> in
                 try await capturingUnknownTopic { () async throws(ClientError) in
-                    try await entries(of: resource, within: remaining)
+                    try await entries(of: resource, keys: keys, within: remaining)
                 }
             }
             described.append((resource, try found.get()))
@@ -67,12 +70,12 @@ extension Admin {
     }
 
     private func entries(
-        of resource: ConfigResource, within remaining: Duration
+        of resource: ConfigResource, keys: [String]?, within remaining: Duration
     ) async throws(ClientError) -> [ConfigEntry] {
         var entry = DescribeConfigsRequest.DescribeConfigsResource()
         entry.resourceType = resource.kind.rawValue
         entry.resourceName = resource.name
-        entry.configurationKeys = nil
+        entry.configurationKeys = keys
         var request = DescribeConfigsRequest()
         request.resources = [entry]
         request.includeSynonyms = true

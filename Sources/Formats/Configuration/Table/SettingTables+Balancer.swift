@@ -43,35 +43,6 @@ extension SettingTables {
                 "balancer.max.moves.per.broker", 10, valid: .within(1...200), update: .clusterWide,
                 "Martlet only. Maximum number of replicas that the balancer copies to one broker "
                     + "at a time."),
-        ] + balancerRequests
-    }
-
-    /// The settings that store requested operations and their progress. Only their dynamic cluster-wide values count.
-    @_optimize(none) private static var balancerRequests: [Setting] {
-        [
-            .list(
-                "balancer.request.drain", "", update: .clusterWide,
-                "Martlet only. The brokers that must hold no replicas. Set by `cluster drain`."),
-            .list(
-                "balancer.request.decommission", "", update: .clusterWide,
-                "Martlet only. The brokers to drain, and to unregister once they have stopped. Set "
-                    + "by `cluster decommission`."),
-            .string(
-                "balancer.request.rebalance", nil, update: .clusterWide,
-                "Martlet only. The ID of the rebalance in progress. Set by `cluster rebalance`."),
-            .list(
-                "balancer.request.replication.factors", "", update: .clusterWide,
-                "Martlet only. The replication factor changes in progress, as topicId:factor. Set "
-                    + "by `topics --alter`."),
-            .long(
-                "balancer.request.throttle", nil, valid: .within(1024...Int64.max, or: -1),
-                update: .clusterWide,
-                "Martlet only. Replaces balancer.throttle.bytes.per.second until the requested "
-                    + "operations are complete. Set by --throttle."),
-            .string(
-                "balancer.state", nil, update: .clusterWide,
-                "Martlet only. The balancer's progress and moves as JSON. The controller writes it."
-            ),
         ]
     }
 }

@@ -104,15 +104,6 @@ extension SettingTables {
                     + "before it elects a replica whose broker restarted uncleanly. That broker may "
                     + "have returned from an old volume snapshot."),
             .long(
-                "quorum.recovery.offset", nil, update: .clusterWide,
-                "Martlet only. The metadata offset of the latest quorum recovery. Set by "
-                    + "`storage recover-quorum`."),
-            .list(
-                "quorum.recovery.unconfirmed.brokers", "", update: .clusterWide,
-                "Martlet only. The brokers that delete no records until a quorum recovery is "
-                    + "confirmed, or `*` for all nodes. Set by `storage recover-quorum` and "
-                    + "`metadata-quorum confirm-recovery`."),
-            .long(
                 "unclean.leader.election.interval.ms", 300_000, valid: .atLeast(1),
                 isInternal: true,
                 "How often the controller attempts unclean elections for leaderless partitions."),

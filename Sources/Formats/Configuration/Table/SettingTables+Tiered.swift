@@ -119,10 +119,6 @@ extension SettingTables {
                 "Martlet only. Whether the cluster resumes its uploads and deletions by itself after all brokers "
                     + "were rebooted or moved. If false, a copy of the cluster never takes over from a stopped "
                     + "original."),
-            .list(
-                "remote.log.storage.deleted.topics", "", update: .clusterWide,
-                "Martlet only. The IDs of the tiered topics that were deleted last. Set by the "
-                    + "controller."),
             .string(
                 "remote.log.storage.manager.class.name", nil, valid: .notBlank,
                 "RemoteStorageManager implementation class."),
@@ -132,10 +128,6 @@ extension SettingTables {
             .string(
                 "remote.log.storage.manager.impl.prefix", "rsm.config.", valid: .notBlank,
                 "Prefix of the settings passed to the RemoteStorageManager."),
-            .list(
-                "remote.log.storage.owner.tokens", "", update: .clusterWide,
-                "Martlet only. The tokens that prove that this cluster owns its prefix of the "
-                    + "bucket. Set by the brokers."),
             .boolean(
                 "remote.log.storage.read.only", false, update: .clusterWide,
                 "Martlet only. Whether the brokers must not write or delete any object."),

@@ -120,14 +120,6 @@ extension SettingTables {
                 "Whether remote data is deleted when tiered storage is disabled."),
             .boolean("remote.storage.enable", false, "Whether the topic is tiered."),
             .long(
-                RestoreSettings.producerName, nil, valid: .atLeast(0), isInternal: true,
-                "Martlet only. While `martlet restore` fills the topic, the only producer that may write."
-            ),
-            .string(
-                RestoreSettings.boundaryName, nil, isInternal: true,
-                "Martlet only. The end offsets at which `martlet restore --attach` has restored the topic."
-            ),
-            .long(
                 "retention.bytes", -1, broker: "log.retention.bytes",
                 "Maximum size of a partition before old segments are deleted, or -1 for no limit."),
             .long(

@@ -5,10 +5,11 @@ public enum SettingTables {
     public static let broker: [Setting] = sorted([
         quorum, metadataLog, sockets, server, log, cleaner, replication, groupCoordinator, share,
         transactions, security, console, quotaWindows, metrics, tiered, balancer, schemaRegistry,
+        clusterState,
     ])
 
     /// The topic settings, sorted by name.
-    public static let topic: [Setting] = sorted([topicTable, schemaValidation])
+    public static let topic: [Setting] = sorted([topicTable, schemaValidation, topicState])
 
     /// The group settings, sorted by name.
     public static let group: [Setting] = sorted([groupTable])

@@ -1,3 +1,4 @@
+internal import Configuration
 internal import Metadata
 internal import Model
 internal import WireMessages
@@ -17,9 +18,16 @@ struct ConfigCache {
 
     private struct Entry {
         let configs: [Config]
+        /// The result for a request that names no keys, which omits Martlet's stored state.
+        let settings: [Config]
         /// The index of each config in the cached result, by config name. Built when a request first selects specific
         /// keys.
         var positions: [String: Int]?
+
+        init(configs: [Config]) {
+            self.configs = configs
+            settings = configs.filter { !SettingTables.isStoredState($0.name) }
+        }
     }
 
     private var entries: [Key: Entry] = [:]
@@ -36,7 +44,7 @@ struct ConfigCache {
         var entry = entries[key] ?? Entry(configs: resolve())
         defer { entries[key] = entry }
         // As in Kafka, an empty list of keys selects all configurations.
-        guard let names = resource.configurationKeys, !names.isEmpty else { return entry.configs }
+        guard let names = resource.configurationKeys, !names.isEmpty else { return entry.settings }
         let positions =
             entry.positions
             ?? Dictionary(entry.configs.enumerated().map { ($1.name, $0) }) { first, _ in first }

@@ -61,7 +61,8 @@ extension MetadataQuorumCommand {
         -> DeletionHold
     {
         let described = try await requireSuccess(
-            await admin.describeConfigs([.init(.broker, Identifier(node: broker))]))
+            await admin.describeConfigs(
+                [.init(.broker, Identifier(node: broker))], keys: [DeletionHold.configName]))
         let entry = described.flatMap(\.entries).first { $0.name == DeletionHold.configName }
         guard let entry, entry.source == .dynamicDefaultBroker else {
             throw .failed(

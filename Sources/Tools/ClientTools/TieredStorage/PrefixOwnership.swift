@@ -41,8 +41,10 @@ struct PrefixOwnership {
     /// Returns the reason why the cluster must not change the bucket, or nil if the cluster may change the bucket.
     func denial(by owner: BucketOwner?) async throws(ToolFailure) -> String? {
         let clusterID = try await requireSuccess(await admin.describeCluster()).clusterID
-        let configs = try await requireSuccess(await admin.describeConfigs([Self.allBrokers]))
-            .flatMap(\.entries)
+        let keys = [BucketOwner.readOnlyConfigName, BucketOwner.tokensConfigName]
+        let configs = try await requireSuccess(
+            await admin.describeConfigs([Self.allBrokers], keys: keys)
+        ).flatMap(\.entries)
         func value(of name: String) -> String { configs.first { $0.name == name }?.value ?? "" }
         guard value(of: BucketOwner.readOnlyConfigName) != "true" else {
             return "The cluster has attached \(url) read-only."

@@ -67,6 +67,17 @@ struct SettingsTests {
         #expect(SettingTables.broker.nearestName(to: misspelled) == expected)
     }
 
+    @Test func `stored state is neither documented nor suggested for a misspelled name`() {
+        let state = Self.all.filter { SettingTables.isStoredState($0.name) }
+        #expect(state.count == 12)
+        for setting in state {
+            #expect(setting.isInternal, "\(setting.name)")
+            #expect(Self.all.nearestName(to: setting.name + "s") != setting.name)
+        }
+        #expect(SettingTables.isStoredState("remote.log.storage.deleted.topics.2"))
+        #expect(SettingTables.isStoredState(RestoreSettings.planName))
+    }
+
     @Test func `no suggestion is made for a name that resembles no setting`() {
         #expect(SettingTables.broker.nearestName(to: "colour.of.the.bikeshed") == nil)
     }

@@ -28,6 +28,27 @@ struct ConfigAlterationTests {
         return cluster
     }
 
+    @Test(arguments: [
+        (true, "restore.producer.id"), (true, "restore.remote.boundary"), (false, "restore.plan"),
+        (false, "balancer.request.drain"), (false, "quorum.recovery.offset"),
+        (false, "quorum.recovery.unconfirmed.brokers"), (false, "remote.log.storage.owner.tokens"),
+        (false, "remote.log.storage.deleted.topics.1"),
+    ])
+    func `AlterConfigs deletes the settings that it omits, and keeps the stored state`(
+        isTopic: Bool, name: String
+    ) throws {
+        var cluster = try cluster()
+        let (resource, setting) =
+            isTopic ? (topic, "retention.ms") : (clusterDefault, "log.retention.ms")
+        let entries: [ConfigAlteration.Entry] = [.init(name, .set, "7"), .init(setting, .set, "5")]
+        #expect(alter(&cluster, resource, entries) == nil)
+        let results = cluster.applyResult(
+            cluster.controller.replaceConfigs([(resource, [])], validateOnly: false))
+        #expect(results[0].error == nil)
+        #expect(cluster.image.config(setting, of: resource) == nil)
+        #expect(cluster.image.config(name, of: resource) == "7")
+    }
+
     @Test
     func `IncrementalAlterConfigs sets, deletes, appends to and subtracts from a topic config`()
         throws

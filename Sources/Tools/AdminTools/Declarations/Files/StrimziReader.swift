@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Configuration
 internal import Model
 internal import YAML
 
@@ -157,8 +158,8 @@ struct StrimziReader {
         topic.partitions = try spec["partitions"].count(atMost: Int(Int32.max))
         topic.replicas = try spec["replicas"].count(atMost: Int(Int16.max))
         for (key, field) in try spec["config"].entries() {
-            guard !ObservedCluster.Topic.restoreKeys.contains(key) else {
-                throw field.error("is state that only martlet restore sets. Remove the config.")
+            guard !SettingTables.isStoredState(key) else {
+                throw field.error("is state that Martlet stores, not a setting. Remove the config.")
             }
             let value = try field.configValue()
             guard max(key.utf8.count, value.utf8.count) <= Int16.max else {

@@ -6,9 +6,6 @@ internal import Model
 /// The current state of a cluster's topics and users, which the planner compares with the resource files.
 struct ObservedCluster: Sendable {
     struct Topic: Sendable {
-        /// The configs in which a restore keeps its state. A file must not declare them.
-        static let restoreKeys = [RestoreSettings.producerName, RestoreSettings.boundaryName]
-
         let id: TopicID
         /// The number of replicas that each partition will have once the reassignments in progress have completed.
         var replicaCounts: [Int]
@@ -28,8 +25,10 @@ struct ObservedCluster: Sendable {
         /// The overrides without the state of a reassignment, a restore or a switch. Only these overrides are exported
         /// or pruned.
         var declarableOverrides: [String: String] {
-            let stateKeys = ThrottleMark.listKeys + Self.restoreKeys + fenceKeys
-            return overrides.filter { !stateKeys.contains($0.key) }
+            let stateKeys = ThrottleMark.listKeys + fenceKeys
+            return overrides.filter {
+                !stateKeys.contains($0.key) && !SettingTables.isStoredState($0.key)
+            }
         }
     }
 

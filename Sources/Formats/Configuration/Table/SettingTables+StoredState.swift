@@ -1,0 +1,73 @@
+/// The configs in which Martlet stores its own state (docs/design/formats.md). Config records hold this state because
+/// Apache Kafka can read them, whereas a new record type would stop a Kafka node.
+///
+/// These configs are not settings. DescribeConfigs returns them only to a request that names them, AlterConfigs keeps
+/// them if a request omits them, and neither the documentation nor the hints for misspelled names mention them.
+extension SettingTables {
+    /// Returns true if the config `name` holds state that Martlet stores, rather than a user's setting.
+    public static func isStoredState(_ name: String) -> Bool {
+        // The list of deleted tiered topics continues in configs with a numeric suffix.
+        storedStateNames.contains(name) || name.hasPrefix(deletedTieredTopicsName)
+    }
+
+    private static let deletedTieredTopicsName = "remote.log.storage.deleted.topics"
+
+    /// `restore.plan` needs no definition, because only the metadata that a restore writes contains that config.
+    private static let storedStateNames = Set(
+        (clusterState + topicState).map(\.name) + [RestoreSettings.planName])
+
+    /// The definitions with which the controller validates changes of the cluster's state. Only the dynamic
+    /// cluster-wide values count.
+    @_optimize(none) static var clusterState: [Setting] {
+        [
+            .list(
+                "balancer.request.drain", "", update: .clusterWide, isInternal: true,
+                "Martlet only. The brokers that must hold no replicas."),
+            .list(
+                "balancer.request.decommission", "", update: .clusterWide, isInternal: true,
+                "Martlet only. The brokers to drain, and to unregister once they have stopped."),
+            .string(
+                "balancer.request.rebalance", nil, update: .clusterWide, isInternal: true,
+                "Martlet only. The ID of the rebalance in progress."),
+            .list(
+                "balancer.request.replication.factors", "", update: .clusterWide, isInternal: true,
+                "Martlet only. The replication factor changes in progress, as topicId:factor."),
+            .long(
+                "balancer.request.throttle", nil, valid: .within(1024...Int64.max, or: -1),
+                update: .clusterWide, isInternal: true,
+                "Martlet only. Replaces balancer.throttle.bytes.per.second until the requested "
+                    + "operations are complete."),
+            .string(
+                "balancer.state", nil, update: .clusterWide, isInternal: true,
+                "Martlet only. The balancer's progress and moves as JSON."),
+            .long(
+                "quorum.recovery.offset", nil, update: .clusterWide, isInternal: true,
+                "Martlet only. The metadata offset of the latest quorum recovery."),
+            .list(
+                "quorum.recovery.unconfirmed.brokers", "", update: .clusterWide, isInternal: true,
+                "Martlet only. The brokers that delete no records until a quorum recovery is "
+                    + "confirmed, or `*` for all nodes."),
+            .list(
+                deletedTieredTopicsName, "", update: .clusterWide, isInternal: true,
+                "Martlet only. The IDs of the tiered topics that were deleted last."),
+            .list(
+                "remote.log.storage.owner.tokens", "", update: .clusterWide, isInternal: true,
+                "Martlet only. The tokens that prove that this cluster owns its prefix of the bucket."
+            ),
+        ]
+    }
+
+    /// The definitions with which the controller validates changes of a topic's state.
+    @_optimize(none) static var topicState: [Setting] {
+        [
+            .long(
+                RestoreSettings.producerName, nil, valid: .atLeast(0), isInternal: true,
+                "Martlet only. While `martlet restore` fills the topic, the only producer that may write."
+            ),
+            .string(
+                RestoreSettings.boundaryName, nil, isInternal: true,
+                "Martlet only. The end offsets at which `martlet restore --attach` has restored the topic."
+            ),
+        ]
+    }
+}
