@@ -21,7 +21,7 @@ public struct NodeIdentity: Hashable, Sendable {
     }
 
     /// Decodes the node identity from the tagged fields of an ApiVersions response. Returns nil if it is absent, as in
-    /// responses from Apache Kafka and from older versions.
+    /// responses from Apache Kafka.
     public init?(in fields: [RawTaggedField]) {
         guard let data = fields.first(where: { $0.tag == Self.tag })?.data, data.count >= 8 else {
             return nil

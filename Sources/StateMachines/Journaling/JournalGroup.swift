@@ -21,11 +21,9 @@ public enum JournalGroup {
     }()
 
     /// Returns the size in bytes of a group whose entries have `entryBytes` bytes.
-    ///
-    /// - Parameter hasSectorChecksums: The value of `JournalHeader.hasSectorChecksums`.
-    static func size(entryBytes: Int, hasSectorChecksums: Bool = true) -> Int {
-        let blockPayload = hasSectorChecksums ? blockPayloadSize : JournalHeader.blockSize
-        return (headerSize + entryBytes + blockPayload - 1) / blockPayload * JournalHeader.blockSize
+    static func size(entryBytes: Int) -> Int {
+        (headerSize + entryBytes + blockPayloadSize - 1) / blockPayloadSize
+            * JournalHeader.blockSize
     }
 
     /// Returns the number of bytes of entries that fit into a group of at most `size` bytes.

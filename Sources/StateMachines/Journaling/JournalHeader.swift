@@ -13,6 +13,8 @@ public struct JournalHeader: Hashable, Sendable {
     /// The largest capacity in bytes.
     public static let capacityMax = 1 << 32
     private static let encodedSize = 29
+    /// The number of the format in which the ring stores its groups, which is a sequence of `JournalSector`s.
+    private static let groupFormat: UInt8 = 1
 
     /// The random seed of the checksums of the journal's groups of entries. The salt invalidates the groups of earlier
     /// processes, and prevents a client from writing records that replay would mistake for a group.
@@ -24,9 +26,6 @@ public struct JournalHeader: Hashable, Sendable {
     /// The number of bytes at the start of the ring that were filled with valid sectors and then synced. In these
     /// bytes, a zeroed or missing sector is damage (docs/design/storage.md).
     public var initializedBytes = 0
-    /// False for the journal of an earlier Martlet version, which stored its groups without `JournalSector`s. Such a
-    /// journal is replayed, but never written.
-    var hasSectorChecksums = true
 
     /// Creates the header of an empty journal whose ring has at most `capacity` bytes.
     public init(salt: UInt32, capacity: Int) {
@@ -35,11 +34,15 @@ public struct JournalHeader: Hashable, Sendable {
         self.capacity = rounded < Self.capacityMin ? 0 : rounded
     }
 
+    /// Returns true if the encoded header `bytes` names the format of groups that this version reads.
+    public static func hasKnownGroupFormat(_ bytes: SharedBytes) -> Bool {
+        bytes.count >= encodedSize && bytes[20] == groupFormat
+    }
+
     /// Decodes the fields that `encoded` has written. Returns nil if a field is out of range.
     public init?(decoding bytes: SharedBytes) {
-        guard bytes.count >= Self.encodedSize else { return nil }
+        guard Self.hasKnownGroupFormat(bytes) else { return nil }
         let (capacity, firstLive) = (bytes.integer(at: 4) as Int64, bytes.integer(at: 12) as Int64)
-        // Earlier Martlet versions padded the header with zeros here.
         let initializedBytes: Int64 = bytes.integer(at: 21)
         self.init(salt: bytes.integer(at: 0), capacity: Int(capacity))
         guard self.capacity == capacity, (0..<1 << 62).contains(firstLive),
@@ -47,7 +50,6 @@ public struct JournalHeader: Hashable, Sendable {
             (0...capacity).contains(initializedBytes)
         else { return nil }
         (self.firstLive, self.initializedBytes) = (Int(firstLive), Int(initializedBytes))
-        hasSectorChecksums = bytes[20] != 0
     }
 
     public var encoded: SharedBytes {
@@ -55,7 +57,7 @@ public struct JournalHeader: Hashable, Sendable {
         writer.integer(salt)
         writer.integer(Int64(capacity))
         writer.integer(Int64(firstLive))
-        writer.bool(hasSectorChecksums)
+        writer.integer(Self.groupFormat)
         writer.integer(Int64(initializedBytes))
         return writer.finish()
     }

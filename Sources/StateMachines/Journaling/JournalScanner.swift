@@ -49,7 +49,7 @@ public struct JournalScanner: Sendable {
                 position + size <= ringEnd
             {
                 (sectors, expectedBytes) = (try readRing(at: position, count: size, read), size)
-                let group = header.hasSectorChecksums ? JournalSector.payload(of: sectors) : sectors
+                let group = JournalSector.payload(of: sectors)
                 if let entries = JournalGroup.entries(of: group, salt: header.salt) {
                     if position > end { isDamaged = true }
                     end = position + size
@@ -68,8 +68,7 @@ public struct JournalScanner: Sendable {
 
     /// Returns true if a power loss cannot explain the `sectors` that were read at the end of the valid groups.
     private func hasDamagedSector(_ sectors: SharedBytes, expectedBytes: Int) -> Bool {
-        guard header.hasSectorChecksums else { return false }
-        return stride(from: 0, to: expectedBytes, by: JournalSector.size).contains { start in
+        stride(from: 0, to: expectedBytes, by: JournalSector.size).contains { start in
             let sector = sectors[
                 (start..<start + JournalSector.size).clamped(to: 0..<sectors.count)]
             guard !JournalSector.isValid(sector) else { return false }
@@ -81,7 +80,7 @@ public struct JournalScanner: Sendable {
 
     private func size(ofGroupStartingWith sector: SharedBytes, at position: Int) -> Int? {
         JournalGroup.entryBytes(ofGroupStartingWith: sector, at: position).map {
-            JournalGroup.size(entryBytes: $0, hasSectorChecksums: header.hasSectorChecksums)
+            JournalGroup.size(entryBytes: $0)
         }
     }
 

@@ -78,7 +78,6 @@ extension BackupTimeline.Event {
         case .outage: "The backup took no point \(period)."
         case .clockSetBack:
             "The clock of the backup was set back from \(before.iso8601) to \(after.iso8601)."
-        case .timelineStarted: "The backup did not record events before \(before.iso8601)."
         }
     }
 

@@ -66,14 +66,6 @@ class SingleNode(MissingSegmentsCase):
         self.assertEqual(read(self.bootstrap, "orders"), [0, 1, 2])
         self.wait_until_healthy()
 
-    def test_the_hidden_journal_of_an_earlier_version_is_replayed_and_renamed(self):
-        self.kill_with_a_record_only_in_the_journal()
-        shutil.rmtree(self.directory / GUARD)
-        (self.directory / JOURNAL).rename(self.directory / ".martlet_journal")
-        restart(self.node)
-        self.assertEqual(read(self.bootstrap, "orders"), [0, 1, 2])
-        self.assertEqual([path.name for path in self.directory.glob("*journal")], [JOURNAL])
-
     def test_a_missing_journal_is_reported_until_an_operator_discards_the_report(self):
         self.kill_with_a_record_only_in_the_journal()
         remove_hidden_files(self.node)
@@ -136,8 +128,7 @@ class Quorum(MissingSegmentsCase):
         first, *others = self.begin(3)
         for node in first, *others:
             node.kill()
-        # An earlier version has left the marker as a hidden file.
-        pathlib.Path(data(first), ".martlet_forgotten").touch()
+        pathlib.Path(data(first), "martlet_forgotten").touch()
         for count in 1, 2:
             first.start()
             wait("the report", lambda count=count: first.tail(100_000).count("metadataLogDataLost") >= count)

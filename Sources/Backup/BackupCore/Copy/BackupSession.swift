@@ -118,9 +118,6 @@ package struct BackupSession {
                 log, progress: state.progress[id], lastBatch: state.lastBatches[id],
                 logStartOffset: state.logStarts[id] ?? state.cuts[id]?.offsets.lowerBound ?? .zero)
             trackers[log.partition]?.isBehind = true
-            // Backup formats 1 to 3 do not record the offset at which the copy of a log has started.
-            self.state.copyStarts[id] =
-                state.copyStarts[id] ?? trackers[log.partition]?.logStartOffset
             logIDs[log.partition] = id
         }
         partitions = trackers.keys.sorted()

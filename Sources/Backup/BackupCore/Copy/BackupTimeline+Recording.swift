@@ -39,7 +39,6 @@ extension BackupTimeline {
             added.append(
                 Event(kind: kind, chain: old.chain, before: old.clockTime, after: new.clockTime))
         }
-        if !old.state.timeline.isRecorded { add(.timelineStarted) }
         if (new.clockTime - old.clockTime).inMilliseconds > pointDistanceMaxMs { add(.outage) }
         if old.chain == new.chain, new.clockTime < old.clockTime { add(.clockSetBack) }
         if old.chain != new.chain || old.state.logs != new.state.logs || !comparison.rewound.isEmpty
@@ -178,9 +177,7 @@ extension BackupTimeline {
 
     private mutating func dropExcessEvents(at time: Timestamp) {
         guard entries.count > Self.eventsMax else { return }
-        let listed = entries.sorted { $0.key < $1.key }.filter {
-            $0.value.kind != .unlistedLosses && $0.value.kind != .timelineStarted
-        }
+        let listed = entries.sorted { $0.key < $1.key }.filter { $0.value.kind != .unlistedLosses }
         let order =
             listed.filter { !$0.value.isLoss(at: time) }
             + listed.filter { $0.value.isLoss(at: time) }

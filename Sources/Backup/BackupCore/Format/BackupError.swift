@@ -8,8 +8,8 @@ package struct BackupError: Error, Hashable, Sendable, CustomStringConvertible {
         case damagedObject
         /// The encryption key is wrong, missing or not needed.
         case wrongKey
-        /// A later release of Martlet wrote the backup, in a format that this release cannot read.
-        case newerFormat
+        /// Another version of Martlet wrote the backup, in a format that this version cannot read.
+        case unknownFormat
         /// Another process writes to the same location.
         case fenced
         case other
@@ -24,7 +24,7 @@ package struct BackupError: Error, Hashable, Sendable, CustomStringConvertible {
     }
 
     /// True if one backup object cannot be read. The restore points in earlier objects are not affected.
-    package var isUnreadableObject: Bool { kind == .damagedObject || kind == .newerFormat }
+    package var isUnreadableObject: Bool { kind == .damagedObject || kind == .unknownFormat }
 
     /// Returns the error for a backup object whose content is invalid.
     package static func corrupt(_ object: ObjectName, _ cause: String) -> BackupError {

@@ -100,28 +100,17 @@ package struct BackupState: Equatable, Sendable {
             maxProducerID = ProducerID(try reader.number())
             nextLogID = try reader.decode()
             caughtUpTime = try reader.decode()
-            // A state in backup format 1 has no further fields.
-            if reader.remaining > 0 { try timeline.applyChanges(from: &reader) }
-            // A state in backup format 2 has no further fields.
-            if reader.remaining > 0 {
-                try unreadPartitions.applyChanges(from: &reader)
-                try logStarts.applyChanges(from: &reader)
-                try highestSchemaIDs.applyChanges(from: &reader)
-                verifiedSequence = try reader.number(upTo: manifest.name.sequence)
-            }
-            // A state in backup format 3 has no further fields.
-            if reader.remaining > 0 {
-                try retentionSummaries.applyChanges(from: &reader)
-                try copiedBytes.applyChanges(from: &reader)
-                try copyStarts.applyChanges(from: &reader)
-            }
-            // A state in backup format 4 has no further fields.
-            if reader.remaining > 0 {
-                try gaps.applyChanges(from: &reader)
-                try earlierCopies.applyChanges(from: &reader)
-            }
-            // A state in backup format 5 has no further fields.
-            if reader.remaining > 0 { try keySamples.applyChanges(from: &reader) }
+            try timeline.applyChanges(from: &reader)
+            try unreadPartitions.applyChanges(from: &reader)
+            try logStarts.applyChanges(from: &reader)
+            try highestSchemaIDs.applyChanges(from: &reader)
+            verifiedSequence = try reader.number(upTo: manifest.name.sequence)
+            try retentionSummaries.applyChanges(from: &reader)
+            try copiedBytes.applyChanges(from: &reader)
+            try copyStarts.applyChanges(from: &reader)
+            try gaps.applyChanges(from: &reader)
+            try earlierCopies.applyChanges(from: &reader)
+            try keySamples.applyChanges(from: &reader)
             try reader.finish()
         } catch {
             throw .corrupt(manifest.name, "its state cannot be decoded (\(error))")

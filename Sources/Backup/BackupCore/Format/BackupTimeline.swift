@@ -27,9 +27,6 @@ package struct BackupTimeline: Equatable, Sendable {
             /// The backup took no restore point although a point was due.
             case outage
             case clockSetBack
-            /// The timeline starts at this event, because the earlier restore points have backup format 1, which has no
-            /// timeline.
-            case timelineStarted
         }
 
         package let kind: Kind
@@ -62,14 +59,11 @@ package struct BackupTimeline: Equatable, Sendable {
 
     /// The events, keyed by ascending numbers, so that an object stores only the events that have changed.
     var entries: [Int64: Event] = [:]
-    /// The longest time between two restore points that does not count as an outage of the backup. The value is 0 in
-    /// backup format 1, which has no timeline.
+    /// The longest time between two restore points that does not count as an outage of the backup.
     var pointDistanceMaxMs: Int64 = 0
 
     /// The events, oldest first.
     package var events: [Event] { entries.sorted { $0.key < $1.key }.map(\.value) }
-
-    var isRecorded: Bool { pointDistanceMaxMs > 0 }
 
     func encodeChanges(since old: Self, to writer: inout ByteWriter) {
         entries.encodeChanges(since: old.entries, to: &writer)

@@ -23,14 +23,7 @@ package struct ObjectCodec: Sendable {
     package static let prefixSize = 35
     package static let keySize = 32
     private static let magic: UInt32 = 0x4D42_414B
-    /// The version of the backup format that this release writes. One backup chain can mix objects of several versions.
-    ///
-    /// - Version 2 adds the clock reading to the manifest, and the timeline to the state.
-    /// - Version 3 adds a copy of the previous manifest, and the state's fields from `unreadPartitions` to
-    ///   `verifiedSequence`.
-    /// - Version 4 adds `retentionSummaries`, `copiedBytes` and `copyStarts` to the state.
-    /// - Version 5 adds `gaps` and `earlierCopies`.
-    /// - Version 6 adds `keySamples`.
+    /// The version of the backup format. No release has written the versions 1 to 5.
     private static let version: Int16 = 6
     private static let saltRange = 7..<23
 
@@ -90,11 +83,11 @@ package struct ObjectCodec: Sendable {
             throw .corrupt(name, "the checksum of its header does not match")
         }
         let version: Int16 = start.integer(at: 4)
-        guard (1...Self.version).contains(version) else {
+        guard version == Self.version else {
             throw BackupError(
                 "The object \(name) has backup format \(version), and this release reads only "
-                    + "formats 1 to \(Self.version). Use the release that wrote the backup, or a later release.",
-                kind: .newerFormat)
+                    + "format \(Self.version). Use the version of Martlet that wrote the backup.",
+                kind: .unknownFormat)
         }
         guard (start[6] != 0) == (key != nil) else {
             throw BackupError(

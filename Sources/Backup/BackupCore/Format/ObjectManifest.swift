@@ -41,7 +41,7 @@ package struct ObjectManifest: Equatable, Sendable {
     package internal(set) var clockSetBackSequence: Int64 = -1
     /// The encoded manifest of the previous backup object, without the sizes and checksums of its chunks. If the
     /// previous object is lost, a reader uses this copy to rebuild the `BackupState` of the later objects. The value is
-    /// empty in backup formats 1 and 2.
+    /// empty in the first object of a backup chain.
     var previousCopy = SharedBytes.empty
 
     var isCheckpoint: Bool { checkpointSequence == name.sequence }
@@ -106,13 +106,9 @@ extension ObjectManifest: BackupCodable {
             pointCount: try reader.number(), chunks: try reader.decode(),
             stateChanges: try reader.decode())
         guard checkpointSequence >= 0 else { throw .invalidValue("checkpoint") }
-        // A manifest in backup format 1 has no further fields.
-        newestClockTime = newestPointTime
-        guard reader.remaining > 0 else { return }
         newestClockTime = try reader.decode()
         clockSetBackSequence = try reader.number(upTo: newestPointSequence)
-        // A manifest in backup format 2 has no further fields.
-        if reader.remaining > 0 { previousCopy = try reader.decode() }
+        previousCopy = try reader.decode()
     }
 
     func encode(to writer: inout ByteWriter) {

@@ -114,12 +114,6 @@ package struct RestoreVerdict: Sendable {
                     + "\(unknown.joined(separator: ", ")). Check the defaults of the new cluster before you "
                     + "start it, because they can delete restored records.")
         }
-        let start = events.first { $0.kind == .timelineStarted }?.before
-        if let end = point.state.timeline.isRecorded ? start : point.time {
-            warnings.append(
-                "The points up to \(end.iso8601) have backup format 1, which does not record losses. "
-                    + "Check that the topics have the sizes that you expect.")
-        }
         self.warnings = warnings
     }
 }

@@ -20,9 +20,6 @@ public struct LogCheckpointState: Hashable, Sendable {
     public var replayedJournals: Set<DirectoryID>?
     /// True if the previous process in the log directory wrote a manifest file for each of its logs.
     public var expectsManifest = false
-    /// True if Apache Kafka may have changed the log since Martlet last opened it. Recovery then ignores the
-    /// `LegacyMarkers` files of an earlier Martlet version.
-    public var wasUsedByKafka = false
 
     public init(
         wasCleanShutdown: Bool = false, recoveryPoint: Offset = .zero,

@@ -10,8 +10,6 @@ public final class LogDirectory: Sendable {
     public static let registrationFileName = ".martlet_registration"
     /// The name of the directory's journal.
     static let journalFileName = "martlet.journal"
-    /// The name that the journal had in earlier Martlet versions.
-    static let hiddenJournalFileName = ".martlet_journal"
 
     public let path: String
     public let fileSystem: any FileSystem
@@ -115,8 +113,7 @@ public final class LogDirectory: Sendable {
         public var ignored: [String] = []
         /// The sorted names of the regular files in the log directory.
         public var files: [String] = []
-        /// True if the directory has a `KafkaGuard` subdirectory or a journal. Every Martlet version that creates
-        /// either of them also writes a manifest file for each log.
+        /// True if the directory has a `KafkaGuard` subdirectory or a journal.
         var wasUsedByMartlet = false
         /// True if the directory has a `KafkaGuard` subdirectory, which keeps Apache Kafka from starting. Kafka has
         /// then not run since the journal was written.
@@ -176,9 +173,9 @@ public final class LogDirectory: Sendable {
                 cleanedUpTo: cleanerOffsets[partition] ?? .zero)
             // A checkpoint file without Martlet's checksum shows that Kafka has run. An empty high watermark checkpoint
             // is the exception: it also lacks the checksum, but proves nothing.
-            checkpointState.wasUsedByKafka =
+            let wasUsedByKafka =
                 wasWrittenByKafka || areHighWatermarksFromKafka && !highWatermarks.isEmpty
-            checkpointState.expectsManifest = wasUsedByMartlet && !checkpointState.wasUsedByKafka
+            checkpointState.expectsManifest = wasUsedByMartlet && !wasUsedByKafka
             return checkpointState
         }
     }
@@ -258,9 +255,7 @@ public final class LogDirectory: Sendable {
         }
         contents.hasGuard = kafkaGuard.exists
         contents.wasUsedByMartlet =
-            contents.hasGuard
-            || [Self.journalFileName, Self.hiddenJournalFileName].contains(
-                where: contents.files.contains)
+            contents.hasGuard || contents.files.contains(Self.journalFileName)
         contents.files.sort()
         contents.futures.sort { $0.partition < $1.partition }
         contents.logs.sort { $0.partition < $1.partition }

@@ -6,16 +6,11 @@ extension LogDirectory {
     /// Returns true if Apache Kafka may start on this directory.
     public func isReadyForKafka() throws(LogError) -> Bool {
         guard !kafkaGuard.exists else { return false }
-        // Earlier Martlet versions created no `KafkaGuard`, so its absence proves nothing. Only the clean shutdown
-        // marker shows that such a version has stopped cleanly.
-        if JournalFile.isHidden(in: path, on: fileSystem), try cleanShutdown() == nil {
-            return false
-        }
         return try JournalFile.status(in: path, on: fileSystem) != .hasLiveEntries
     }
 
-    /// Durably creates the `KafkaGuard` subdirectory, and renames the hidden journal file of an earlier Martlet
-    /// version. Call this before the first change to a log, and while the clean shutdown marker still exists.
+    /// Durably creates the `KafkaGuard` subdirectory. Call this method before the first change to a log, and while the
+    /// clean shutdown marker still exists.
     ///
     /// Once the guard exists, startup treats a missing or corrupt journal as a possible loss of records. This method
     /// therefore first replaces such a journal with an empty journal if the previous process needed no replay.
@@ -28,7 +23,6 @@ extension LogDirectory {
             try JournalFile.releaseAllGroups(in: path, salt: salt(), on: fileSystem)
         }
         try kafkaGuard.create()
-        try JournalFile.renameIfHidden(in: path, on: fileSystem)
     }
 
     /// Returns true if the previous process has stopped cleanly, or has run without a journal.

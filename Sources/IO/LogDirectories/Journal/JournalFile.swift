@@ -19,11 +19,11 @@ public struct JournalFile: Sendable {
 
     /// Opens the journal of `directory`. Returns nil if the file does not exist and `mode` does not create it.
     ///
-    /// - Throws: `corruptFile` if a later Martlet version has written the journal.
+    /// - Throws: `corruptFile` if the journal has an unknown format.
     init?(in directory: String, _ mode: OpenMode, on fileSystem: any FileSystem)
         throws(LogError)
     {
-        let path = Self.path(in: directory, on: fileSystem)
+        let path = PathName.join(directory, Self.name)
         guard mode == .create || fileSystem.exists(path) else { return nil }
         let file = try onDisk { () throws(FileError) in try fileSystem.open(path, mode) }
         self.file = file
@@ -31,42 +31,21 @@ public struct JournalFile: Sendable {
             try file.read(at: 0, count: ProtectedBlock.size)
         }
         guard let block = ProtectedBlock.decode(bytes) else { return }
-        guard block.payload[0] == Self.version else {
+        let fields = block.payload.suffix(from: 1)
+        guard block.payload[0] == Self.version, JournalHeader.hasKnownGroupFormat(fields) else {
             throw .corruptFile(
                 path: path,
                 reason:
-                    "a later Martlet version wrote this journal. Run `martlet storage replay-journal` of that "
-                    + "version, and then remove the file")
+                    "another Martlet version wrote this journal in an unknown format. Run `martlet storage "
+                    + "replay-journal` of that version, and then remove the file")
         }
-        header = JournalHeader(decoding: block.payload.suffix(from: 1))
+        header = JournalHeader(decoding: fields)
         sequence = block.sequence
     }
 
     /// Decodes the header from the first bytes of a journal's file. Returns nil if the header is invalid.
     public static func header(in bytes: SharedBytes) -> JournalHeader? {
         ProtectedBlock.decode(bytes).flatMap { JournalHeader(decoding: $0.payload.suffix(from: 1)) }
-    }
-
-    /// Returns true if an earlier Martlet version has left its journal, which is a hidden file.
-    static func isHidden(in directory: String, on fileSystem: any FileSystem) -> Bool {
-        fileSystem.exists(PathName.join(directory, LogDirectory.hiddenJournalFileName))
-    }
-
-    private static func path(in directory: String, on fileSystem: any FileSystem) -> String {
-        let isHidden = isHidden(in: directory, on: fileSystem)
-        return PathName.join(directory, isHidden ? LogDirectory.hiddenJournalFileName : name)
-    }
-
-    /// Durably gives a hidden journal the visible name. If both files exist, an earlier Martlet version has run since
-    /// the visible journal was last used, so only the hidden journal has valid entries.
-    static func renameIfHidden(in directory: String, on fileSystem: any FileSystem) throws(LogError)
-    {
-        guard isHidden(in: directory, on: fileSystem) else { return }
-        try onDisk { () throws(FileError) in
-            try fileSystem.rename(
-                path(in: directory, on: fileSystem), to: PathName.join(directory, name))
-        }
-        try syncing { () throws(FileError) in try fileSystem.syncDirectory(directory) }
     }
 
     /// Returns whether the previous process used a journal, according to the registration file of `directory`. Returns
@@ -114,7 +93,7 @@ public struct JournalFile: Sendable {
     public static func modificationTime(in directory: String, on fileSystem: any FileSystem)
         throws(LogError) -> Timestamp?
     {
-        let path = path(in: directory, on: fileSystem)
+        let path = PathName.join(directory, name)
         guard fileSystem.exists(path) else { return nil }
         return try onDisk { () throws(FileError) in try fileSystem.modificationTime(path) }
     }

@@ -1,5 +1,3 @@
-public import Ports
-
 /// The names of the empty files that restrict a controller's part in elections. Apache Kafka ignores these files.
 ///
 /// If the loss of a marker file would let the controller vote, that file is not hidden, because `cp -a old/* new/`
@@ -12,14 +10,4 @@ public enum QuorumMarkerName {
     /// `martlet restore` has written the node's partition logs, so their presence does not mean that the node has lost
     /// its metadata. This file is inside the metadata log's own directory.
     public static let restored = ".martlet_restored"
-
-    /// Durably gives the hidden markers of an earlier Martlet version their current names. Blocks on disk I/O.
-    public static func renameHiddenMarkers(in directory: String, on fileSystem: any FileSystem)
-        throws(FileError)
-    {
-        for name in [dataLoss, newVoter] where fileSystem.exists("\(directory)/.\(name)") {
-            try fileSystem.rename("\(directory)/.\(name)", to: "\(directory)/\(name)")
-            try fileSystem.syncDirectory(directory)
-        }
-    }
 }

@@ -126,9 +126,7 @@ extension DeletedLogState {
     public static func read(in directory: String, on fileSystem: any FileSystem) throws(FileError)
         -> DeletedLogState?
     {
-        let names = try fileSystem.list(directory).map(\.name)
-        return try ManifestHead.read(in: directory, on: fileSystem)?.retained
-            ?? LegacyMarkers(names).retained
+        try ManifestHead.read(in: directory, on: fileSystem)?.retained
     }
 
     /// The checkpoint values with which a log is opened after `PartitionLog.verifyForRestore` has closed it.

@@ -34,8 +34,11 @@ public struct JournalRecovery: Sendable {
             on: fileSystem
         ) {
             path throws(LogError) in
-            try onDisk { () throws(FileError) in try ManifestHead.read(in: path, on: fileSystem) }
-                .map(ReplayTarget.init)
+            let head = try onDisk { () throws(FileError) in
+                try ManifestHead.read(in: path, on: fileSystem)
+            }
+            if head == nil { try ManifestHead.rejectUnknownVersion(in: path, on: fileSystem) }
+            return head.map(ReplayTarget.init)
         }
         guard !replay.unmatchedLogs.isEmpty else { return }
         if hadGuard, !isDryRun { try continueLogsWithoutManifest() }

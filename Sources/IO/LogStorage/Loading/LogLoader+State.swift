@@ -7,8 +7,7 @@ internal import Replication
 /// The last part of loading: the state that is derived from the remaining segments.
 extension LogLoader {
     func restoreState(
-        _ examined: [Examined], _ evidence: RecoveryEvidence, recoveryPoint: Offset,
-        _ legacy: LegacyMarkers
+        _ examined: [Examined], _ evidence: RecoveryEvidence, recoveryPoint: Offset
     ) throws(LogError) {
         // The tail is the unbroken series of segments at the end of the log whose batches the loader has scanned.
         let tail = examined.reversed().prefix { $0.scannedFrom != nil }
@@ -37,7 +36,7 @@ extension LogLoader {
         let verifiesUnclaimedIndexes =
             evidence.manifest != nil || log.recoveryReport.manifestDamage != nil
         try restoreProducers(
-            examined, from: tailStart, verifiesUnclaimedIndexes: verifiesUnclaimedIndexes, legacy)
+            examined, from: tailStart, verifiesUnclaimedIndexes: verifiesUnclaimedIndexes)
         try storeManifest(replacing: evidence.manifest)
     }
 
@@ -198,8 +197,7 @@ extension LogLoader {
     // MARK: Producers and transaction indexes
 
     private func restoreProducers(
-        _ examined: [Examined], from tailStart: Offset, verifiesUnclaimedIndexes: Bool,
-        _ legacy: LegacyMarkers
+        _ examined: [Examined], from tailStart: Offset, verifiesUnclaimedIndexes: Bool
     ) throws(LogError) {
         guard log.configuration.tracksProducers else { return }
         let findings = Dictionary(
@@ -223,7 +221,6 @@ extension LogLoader {
                 // loss of the manifest or after an interrupted compaction. Only a replay of the batches can then
                 // confirm the index.
                 return verifiesUnclaimedIndexes && canRebuildIndex(of: segment)
-                    || entries.count < legacy.abortedCount(inSegmentAt: segment.baseOffset)
             }
             let claimed = entries.prefix { $0.lastOffset < claims.end.offset }
             return LogSpan.digest(of: claimed) != claims.abortedDigest && !log.lacksProducerState
@@ -266,11 +263,5 @@ extension LogLoader {
         let isAhead = local.manifest.head.lastSyncedSegment > log.active.baseOffset
         if isAhead { local.manifest.edit { $0.lastSyncedSegment = log.active.baseOffset } }
         try local.storeManifestIfPossible(by: isAhead ? .nextFlush : .nextCheckpoint)
-        guard !local.legacyMarkers.isEmpty else { return }
-        try log.complete(log.prepareFlush())
-        guard try local.storeManifestIfPossible(by: .now) != nil,
-            local.manifest.head.syncedPoint == log.active.spans.end
-        else { return }
-        try local.removeLegacyMarkers()
     }
 }

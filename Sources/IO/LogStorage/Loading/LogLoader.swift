@@ -39,12 +39,9 @@ struct LogLoader {
     /// Loads the log from the files with these `names`. Returns nil on success. Returns the value for `rescanOffset` if
     /// the loader has corrected batches or removed segments, so that a new `PartitionLog` must be loaded.
     func load(_ names: [String]) throws(LogError) -> Offset? {
-        let legacy = LegacyMarkers(history.wasUsedByKafka ? [] : names)
-        local.legacyMarkers = LegacyMarkers(names).names
         let contents = try local.manifest.load(
             syncingBy: history.wasCleanShutdown ? .nextCheckpoint : .nextFlush)
         log.recoveryReport.manifestDamage = contents.damage ?? log.recoveryReport.manifestDamage
-        if contents.manifest == nil { local.manifest.edit(legacy.convert) }
         let isManifestLost = contents.manifest == nil && hadManifest(names)
         if isManifestLost {
             log.recoveryReport.manifestDamage = contents.damage ?? "the file is missing or empty"
@@ -54,7 +51,7 @@ struct LogLoader {
         }
         let files = try removeLeftoverFiles(names)
         log.snapshots = files.filter { $0.kind == .producerSnapshot }.map(\.offset).sorted()
-        var evidence = try evidence(contents.manifest, files, legacy)
+        var evidence = try evidence(contents.manifest, files)
         evidence.isManifestLost = isManifestLost
         let planner = RecoveryPlanner(evidence)
         var examined: [Examined] = []
@@ -75,7 +72,7 @@ struct LogLoader {
         log.recoveryReport.branches.formUnion(plan.branches)
         if log.configuration.isOnlyCopy { try throwIfRejected(plan, by: planner, examined) }
         try execute(plan, &examined, evidence)
-        try restoreState(examined, evidence, recoveryPoint: planner.recoveryPoint, legacy)
+        try restoreState(examined, evidence, recoveryPoint: planner.recoveryPoint)
         if try skipCorruptBatches() { return firstScanned ?? .zero }
         return nil
     }
@@ -90,7 +87,7 @@ struct LogLoader {
     }
 
     private func evidence(
-        _ manifest: LogManifest?, _ files: Set<SegmentFileName>, _ legacy: LegacyMarkers
+        _ manifest: LogManifest?, _ files: Set<SegmentFileName>
     ) throws(LogError) -> RecoveryEvidence {
         var sizes: [RecoveryEvidence.SegmentFile] = []
         for name in files.filter({ $0.kind == .log }).sorted(by: { $0.offset < $1.offset }) {
@@ -103,16 +100,12 @@ struct LogLoader {
         var evidence = RecoveryEvidence(manifest: manifest, files: sizes)
         evidence.policy = policy
         evidence.wasCleanShutdown = history.wasCleanShutdown
-        evidence.recoveryPoint =
-            manifest == nil && head.isRecoveryPointStale ? .zero : history.recoveryPoint
-        // A generation above 0 means that the log was truncated. The checkpointed log start offset may then be too
-        // high, so only the manifest's value counts.
+        evidence.recoveryPoint = history.recoveryPoint
+        // After a truncation, the checkpointed log start offset may be too high, so only the manifest's value counts.
         let isCheckpointValid = head.generation == 0
         evidence.startOffset = max(
             head.startOffset, isCheckpointValid ? history.logStartOffset : .zero)
-        evidence.markedSegments = legacy.syncedSegments
-        evidence.recordedGaps = legacy.gaps
-        evidence.durableEnd = max(history.durableEnd, legacy.syncedSegments?.upperBound ?? .zero)
+        evidence.durableEnd = history.durableEnd
         evidence.lostEnd = history.lostEnd
         evidence.replayedJournals = history.replayedJournals
         return evidence

@@ -29,9 +29,6 @@ final class LocalLog {
     var corruptRanges: [CorruptRange] = []
     /// True if a rebuild of the log is to repair the `corruptRanges`.
     var isRepairedByRebuild = false
-    /// The names of the `LegacyMarkers` files of an earlier Martlet version, until a durable manifest has replaced
-    /// them.
-    var legacyMarkers: [String] = []
 
     init(in directory: String, id: LogIdentity, on fileSystem: any FileSystem, now: Timestamp) {
         self.directory = directory
@@ -185,24 +182,11 @@ final class LocalLog {
     /// disk, so the manifest file is emptied if its head cannot be overwritten.
     func storeWithdrawal(by deadline: ManifestFile.Deadline) throws(LogError) {
         manifest.abandonBody()
-        try removeLegacyMarkers()
         do throws(LogError) {
             try storeManifest(by: deadline)
         } catch {
             guard error.isNoSpace else { throw error }
             try manifest.discard()
         }
-    }
-
-    /// Durably removes the `LegacyMarkers` files of an earlier Martlet version.
-    func removeLegacyMarkers() throws(LogError) {
-        guard !legacyMarkers.isEmpty else { return }
-        for name in legacyMarkers {
-            do throws(FileError) { try fileSystem.remove(PathName.join(directory, name)) } catch {
-                guard error.kind == .notFound else { throw .file(error) }
-            }
-        }
-        try syncing { () throws(FileError) in try fileSystem.syncDirectory(directory) }
-        legacyMarkers = []
     }
 }

@@ -1,6 +1,6 @@
 internal import Bytes
 internal import Model
-public import Ports
+internal import Ports
 internal import Synchronization
 
 /// The manifest of one log, and the file that stores it (decision 0300). The manifest lists the batches that the log
@@ -124,6 +124,7 @@ final class ManifestFile: Sendable {
     /// Reads the file and adopts its contents. The previous process may not have synced them.
     ///
     /// - Parameter deadline: The time by which the contents must be durable.
+    /// - Throws: `corruptFile` if the manifest has an unknown format version.
     @discardableResult
     func load(syncingBy deadline: Deadline = .nextCheckpoint) throws(LogError) -> Contents {
         guard let bytes = try AtomicFile(fileSystem: fileSystem, path: path).read(), !bytes.isEmpty
@@ -135,6 +136,7 @@ final class ManifestFile: Sendable {
         do throws(DecodeError) {
             head = try ManifestHead(decoding: block.payload)
         } catch {
+            try ManifestHead.rejectUnknownVersion(in: directory, on: fileSystem)
             return Contents(damage: "the head cannot be decoded: \(error)")
         }
         let body = head.body.decode(bytes[head.body.bytes.clamped(to: 0..<bytes.count)])
@@ -381,25 +383,6 @@ final class ManifestFile: Sendable {
         state.withLock { state in
             guard state.isSwapping else { return }
             (state.isSwapping, state.pending, state.needsBody) = (false, nil, true)
-        }
-    }
-}
-
-extension ManifestHead {
-    /// Reads the fixed-size head of the manifest file of the log in `directory`. Returns nil if the log has no valid
-    /// manifest.
-    public static func read(in directory: String, on fileSystem: any FileSystem) throws(FileError)
-        -> ManifestHead?
-    {
-        let path = PathName.join(directory, ManifestFile.name)
-        guard fileSystem.exists(path) else { return nil }
-        let bytes = try fileSystem.open(path, .read).read(at: 0, count: ProtectedBlock.size)
-        do throws(DecodeError) {
-            return try ProtectedBlock.decode(bytes).map { block throws(DecodeError) in
-                try ManifestHead(decoding: block.payload)
-            }
-        } catch {
-            return nil
         }
     }
 }

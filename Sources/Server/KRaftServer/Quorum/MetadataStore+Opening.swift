@@ -12,11 +12,6 @@ extension MetadataStore {
         in directory: String, _ configuration: NodeConfiguration, on fileSystem: any FileSystem,
         now: Timestamp
     ) throws(MetadataStoreError) -> MetadataStore {
-        do throws(FileError) {
-            try QuorumMarkerName.renameHiddenMarkers(in: directory, on: fileSystem)
-        } catch {
-            throw .log(.file(error))
-        }
         var segments = LogConfiguration.metadata(configuration)
         func open() throws(MetadataStoreError) -> MetadataStore {
             try MetadataStore(

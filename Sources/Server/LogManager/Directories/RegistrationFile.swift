@@ -35,8 +35,7 @@ package struct StoredRegistration: Hashable, Sendable {
 /// lets a node identify a directory whose disk has failed. A controlled shutdown replaces the epoch with the word
 /// `stopping`, and keeps the list.
 ///
-/// The word `journal` follows the epoch if the directory has a journal, so that a restart notices a missing journal. A
-/// Martlet version without a journal cannot parse that line, and therefore does not report the epoch.
+/// The word `journal` follows the epoch if the directory has a journal, so that a restart notices a missing journal.
 package struct RegistrationFile: Sendable {
     static let name = LogDirectory.registrationFileName
     private static let incarnationPrefix = "incarnation "

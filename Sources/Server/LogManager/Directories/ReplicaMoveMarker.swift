@@ -21,9 +21,9 @@ package struct ReplicaMoveMarker: Hashable, Sendable {
         self.sourcePath = sourcePath
     }
 
-    /// Parses a marker's file name, which starts with a dot in earlier Martlet versions. Returns nil for other files.
+    /// Parses a marker's file name. Returns nil for other files.
     package init?(fileName: String, in sourcePath: String) {
-        let parts = fileName.split(separator: ".")
+        let parts = fileName.split(separator: ".", omittingEmptySubsequences: false)
         guard parts.count == 4, parts[0] == Self.prefix,
             let topic = UUID(String(parts[1])), let partition = Int32(parts[2]),
             let target = UUID(String(parts[3]))
@@ -41,9 +41,7 @@ package struct ReplicaMoveMarker: Hashable, Sendable {
 
     /// Deletes the replica move marker file without an fsync. If it reappears after a power loss, it is deleted again.
     package func remove(on fileSystem: any FileSystem) throws(FileError) {
-        for path in ["\(sourcePath)/\(name)", "\(sourcePath)/.\(name)"]
-        where fileSystem.exists(path) {
-            try fileSystem.remove(path)
-        }
+        let path = "\(sourcePath)/\(name)"
+        if fileSystem.exists(path) { try fileSystem.remove(path) }
     }
 }

@@ -21,13 +21,13 @@ enum MemberReconciliationState: Int8, Sendable {
 
     /// Decodes a member's reconciliation state from its code in a consumer group record.
     ///
-    /// Earlier Martlet builds wrote the streams group codes into these records. The two encodings can be read together,
-    /// because a member has partitions pending revocation only in the `unrevoked` state.
+    /// A member has partitions pending revocation only in the `unrevoked` state, so these partitions decide the state
+    /// even if the code is unknown.
     init(consumerRecordCode code: Int8, isRevoking: Bool) {
         if isRevoking {
             self = .unrevoked
         } else {
-            self = code == 2 || code == 3 ? .unreleased : .stable
+            self = code == Self.unreleased.consumerRecordCode ? .unreleased : .stable
         }
     }
 }

@@ -3,7 +3,7 @@ internal import Model
 
 /// The binary encoding of a log manifest's head. All integers are big-endian, and an absent offset is -1.
 extension ManifestHead {
-    /// The format version. A manifest with another version is ignored.
+    /// The format version. A log whose manifest has another version is not opened.
     private static let version: Int8 = 0
 
     public func encoded() -> SharedBytes {
@@ -29,8 +29,6 @@ extension ManifestHead {
         }
         writer.int8(Int8(recentSpans.count))
         for span in recentSpans { span.encode(to: &writer) }
-        // These fields were added to the format later. In a head that was written without them, the zero padding
-        // decodes as their default values.
         writer.int64(unconfirmedOffsets?.lowerBound.rawValue ?? 0)
         writer.int64(unconfirmedOffsets?.upperBound.rawValue ?? 0)
         writer.uint64(journalDirectory.uuid.high)

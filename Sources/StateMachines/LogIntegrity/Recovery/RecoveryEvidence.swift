@@ -49,10 +49,6 @@ public struct RecoveryEvidence: Sendable {
     /// True if the log has no valid manifest although this broker once wrote a manifest for the log. The value is false
     /// if Apache Kafka has used the log since then.
     public var isManifestLost = false
-    /// The offset range for which an earlier Martlet version recorded the valid offset gaps in separate files instead
-    /// of a manifest. In this range, only the gaps in `recordedGaps` are valid.
-    public var markedSegments: Range<Offset>?
-    public var recordedGaps: [Range<Offset>] = []
 
     public init(manifest: LogManifest?, files: [SegmentFile]) {
         self.manifest = manifest

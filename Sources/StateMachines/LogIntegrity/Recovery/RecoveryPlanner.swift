@@ -200,8 +200,7 @@ public struct RecoveryPlanner: Sendable {
 
     /// Adds to `plan` the handling of the segments that are missing before the first existing segment file.
     private func planStart(before first: SegmentExamination, _ plan: inout RecoveryPlan) {
-        let marked = evidence.markedSegments?.lowerBound ?? first.baseOffset
-        let start = min(claimedRanges.first?.lowerBound ?? marked, first.baseOffset)
+        let start = min(claimedRanges.first?.lowerBound ?? first.baseOffset, first.baseOffset)
         guard let lost = firstLostOffset(in: start..<first.baseOffset) else {
             // Apache Kafka does not checkpoint a log start offset that equals the base offset of the first segment.
             if evidence.isManifestLost, evidence.startOffset < first.baseOffset {
@@ -302,20 +301,10 @@ public struct RecoveryPlanner: Sendable {
             ? nil : gap.lowerBound
     }
 
-    /// Returns the first offset in `gap` at which the log should have a record, according to the manifest or to the gap
-    /// files of an earlier Martlet version. Returns nil if there is no such offset.
+    /// Returns the first offset in `gap` at which the log should have a record, according to the manifest. Returns nil
+    /// if there is no such offset.
     private func firstLostOffset(in gap: Range<Offset>) -> Offset? {
         guard !gap.isEmpty, gap.upperBound > evidence.startOffset else { return nil }
-        if let claimed = claimedRanges.first(where: { $0.overlaps(gap) }) {
-            return max(claimed.lowerBound, gap.lowerBound)
-        }
-        guard let marked = evidence.markedSegments, marked.contains(gap.upperBound - 1) else {
-            return nil
-        }
-        var offset = max(gap.lowerBound, marked.lowerBound)
-        while let recorded = evidence.recordedGaps.first(where: { $0.contains(offset) }) {
-            offset = recorded.upperBound
-        }
-        return offset < gap.upperBound ? offset : nil
+        return claimedRanges.first { $0.overlaps(gap) }.map { max($0.lowerBound, gap.lowerBound) }
     }
 }

@@ -135,7 +135,6 @@ struct RecoveryDirectories {
 
     /// Removes the marker files that would keep the only voter of the recovered quorum from electing itself.
     func removeMarkers() throws(FileError) {
-        try QuorumMarkerName.renameHiddenMarkers(in: metadataDirectory, on: fileSystem)
         for name in [QuorumMarkerName.dataLoss, QuorumMarkerName.newVoter] {
             let path = "\(metadataDirectory)/\(name)"
             if fileSystem.exists(path) { try fileSystem.remove(path) }

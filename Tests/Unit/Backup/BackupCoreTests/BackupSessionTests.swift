@@ -286,6 +286,22 @@ struct BackupSessionTests {
         #expect(ranges == [100..<110, 117..<147, 147..<149])
     }
 
+    @Test(arguments: [5, 7] as [UInt8])
+    mutating func `an object of another backup format is rejected`(format: UInt8) throws {
+        let (manifest, codec) = (session.takeObject().manifest, ObjectCodec(key: nil))
+        var fields = Array(try codec.encode(manifest, chunks: [], salt: .zero)[0].array[..<27])
+        fields[5] = format
+        var prefix = ByteWriter()
+        prefix.bytes(SharedBytes(fields))
+        prefix.uint32(prefix.crc32c(0..<fields.count))
+        prefix.uint32(0)
+        let object = prefix.finish()
+        let error = #expect(throws: BackupError.self) {
+            try codec.manifest(of: manifest.name, in: object)
+        }
+        #expect(error?.kind == .unknownFormat)
+    }
+
     @Test(arguments: [nil, SharedBytes(Array(1...32))])
     mutating func `every changed byte of an object is detected`(key: SharedBytes?) throws {
         try fetch(0)

@@ -35,7 +35,7 @@ struct RestoreVerdictTests {
     }
 
     /// Encodes an object with a restore point, and decodes the point again.
-    private mutating func addPoint(_ logs: [Log], atSecond second: Int64, format: Int = 2) throws {
+    private mutating func addPoint(_ logs: [Log], atSecond second: Int64) throws {
         var manifest = ObjectManifest(name: name, chainID: UUID(high: 1, low: 2), clusterID: "c")
         manifest.newestPointTime = Timestamp(second * 1_000)
         manifest.newestClockTime = manifest.newestPointTime
@@ -62,17 +62,12 @@ struct RestoreVerdictTests {
             manifest.chunks.append(
                 ObjectManifest.Chunk(log: id, offsets: copied..<end, size: 1, checksum: 0))
         }
-        if format == 2 {
-            let comparison = CopyComparison(
-                of: WrittenPoint(manifest, next), after: previous,
-                .init(repeatedLogs: compactedLogs))
-            next.timeline = BackupTimeline(
-                of: WrittenPoint(manifest, next), after: previous, interval: .seconds(5),
-                comparison: comparison, oldestChain: oldestChain)
-        }
-        let changes = next.changes(since: manifest.isCheckpoint ? BackupState() : state)
-        // The empty timeline and the later fields have 22 bytes, which format 1 lacks.
-        manifest.stateChanges = format == 2 ? changes : changes[0..<changes.count - 22]
+        let comparison = CopyComparison(
+            of: WrittenPoint(manifest, next), after: previous, .init(repeatedLogs: compactedLogs))
+        next.timeline = BackupTimeline(
+            of: WrittenPoint(manifest, next), after: previous, interval: .seconds(5),
+            comparison: comparison, oldestChain: oldestChain)
+        manifest.stateChanges = next.changes(since: manifest.isCheckpoint ? BackupState() : state)
         try state.apply(manifest)
         previous = WrittenPoint(manifest, state)
         points.append(try RestorePoint(manifest, state))
@@ -203,14 +198,6 @@ struct RestoreVerdictTests {
         configs["retention.bytes"] = nil
         try addPoint([Log()], atSecond: 1)
         #expect(verdict.warnings.count == 1)
-    }
-
-    @Test mutating func `a chain of format 1 is continued and causes a warning`() throws {
-        try addPoint([Log()], atSecond: 1, format: 1)
-        #expect(verdict.warnings.count == 1)
-        try addPoint([], atSecond: 2)
-        #expect(verdict.warnings.count == 1)
-        #expect(losses == [.removed])
     }
 
     @Test(arguments: [Int64(1), 64, 65, 66])

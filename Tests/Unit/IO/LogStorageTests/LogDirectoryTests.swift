@@ -157,10 +157,12 @@ struct LogDirectoryTests {
         let path = "/data/recovery-point-offset-checkpoint"
         system.write(Array("0\n1\norders 0 7\n".utf8), to: path)
         let orders = TopicPartition("orders", 0)
+        system.write([], to: "/data/\(JournalFile.name)")
         let contents = try directory.takeContents()
-        #expect(contents.wasWrittenByKafka && contents.checkpointState(of: orders).wasUsedByKafka)
+        #expect(contents.wasWrittenByKafka && !contents.checkpointState(of: orders).expectsManifest)
         try directory.write(.recoveryPoint, [orders: 7])
         #expect(try !directory.takeContents().wasWrittenByKafka)
+        #expect(try directory.takeContents().checkpointState(of: orders).expectsManifest)
         try directory.write(.recoveryPoint, [:])
         #expect(try !directory.takeContents().wasWrittenByKafka)
     }

@@ -63,7 +63,7 @@ struct MissingRecordsTests {
         try change(test.system)
         if wasUsedByKafka { try test.removeManifest() }
         var history = test.saved
-        (history.wasCleanShutdown, history.wasUsedByKafka) = (stop == .clean, wasUsedByKafka)
+        history.wasCleanShutdown = stop == .clean
         test.log = try TestLog.open(test.system, test.configuration, history)
     }
 

@@ -359,15 +359,21 @@ struct OfflineHandOverTests {
         #expect(entries.map(\.entry.partition) == [TopicPartition("new", 0)])
     }
 
-    @Test func `the hand-over completes the directory of an earlier version that was killed`()
-        throws
-    {
-        let node = try KilledNode()
-        try KafkaGuard(in: "/a", on: node.disk).remove()
-        try node.disk.rename("/a/\(JournalFile.name)", to: "/a/.martlet_journal")
-        #expect(node.handOver() == ["ready", "ready"])
-        try node.expectCompleteFiles()
-        #expect(node.disk.names("/a").filter { $0.hasSuffix("journal") } == [JournalFile.name])
+    @Test(arguments: [JournalFile.name, "orders-0/\(ManifestFile.name)"])
+    func `a file with an unknown format version stops the hand-over and stays unchanged`(
+        name: String
+    ) throws {
+        let (node, path) = (try KilledNode(), "/a/\(name)")
+        func contents() throws -> SharedBytes {
+            try node.disk.open(path, .read).read(at: 0, count: 1 << 20)
+        }
+        let block = try #require(ProtectedBlock.decode(try contents()))
+        let payload = SharedBytes(joining: [[9], block.payload.suffix(from: 1)])
+        let written = ProtectedBlock.encode(payload, sequence: block.sequence)
+        node.disk.write(written.array, to: path)
+        #expect(node.handOver().first != "ready")
+        #expect(node.isGuarded("/a"))
+        #expect(try contents() == written)
     }
 
     @Test(arguments: [

@@ -94,32 +94,6 @@ struct LogLoadingTests {
         #expect(shard.replicaManager.partitions[PartitionKey(id, 0)]?.log.logEndOffset == 11)
     }
 
-    /// No directory has a checkpoint entry for the log.
-    @Test(arguments: [true, false])
-    func
-        `recovery converts the marker files of an earlier version, and reports only the gaps that they do not explain`(
-            isMarked: Bool
-        ) throws
-    {
-        for open in directories { _ = try open.directory.takeContents() }
-        let id = TopicID(UUID(high: 3, low: 4))
-        let path = "/other/events-0"
-        try disk.createDirectory(path, withParents: false)
-        disk.write(Array("version: 0\ntopic_id: \(id)".utf8), to: "\(path)/partition.metadata")
-        for base in [10, 20, 30] as [Int64] {
-            let batch = try VirtualReplica.batch(of: 1, from: Offset(base))
-            disk.write(batch.array, to: "\(path)/000000000000000000\(base).log")
-        }
-        disk.write([], to: "\(path)/.martlet_segments.10.20")
-        if isMarked { disk.write([], to: "\(path)/.martlet_sparse.11.20") }
-        _ = try start()
-        let log = try #require(shard.replicaManager.partitions[PartitionKey(id, 0)]?.log)
-        #expect(log.logEndOffset == 31)
-        #expect(log.health.damagedRanges.map(\.offsets) == (isMarked ? [] : [11..<20]))
-        #expect(
-            disk.names(path).filter { $0.hasPrefix(".martlet_") } == [PartitionLog.manifestName])
-    }
-
     /// Regression test for simulation seed 5655. After a power failure, only the second of the future replica's two
     /// segments was on disk.
     @Test func `recovery discards the segments of a future replica that follow a gap`() throws {

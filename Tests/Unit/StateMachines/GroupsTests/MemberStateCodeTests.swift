@@ -13,16 +13,10 @@ struct MemberStateCodeTests {
         #expect(states.map(\.rawValue) == [1, 2, 3])
     }
 
-    @Test
-    func
-        `member state codes written by Kafka and by earlier Martlet builds decode to the same states`()
-    {
-        let encodings: [[Int8]] = [[0, 1, 2], [1, 2, 3]]
-        for codes in encodings {
-            let decoded = zip(codes, states).map { code, state in
-                MemberReconciliationState(consumerRecordCode: code, isRevoking: state == .unrevoked)
-            }
-            #expect(decoded == states)
+    @Test func `the member state codes of a consumer group record decode to their states`() {
+        let decoded = zip([0, 1, 2] as [Int8], states).map { code, state in
+            MemberReconciliationState(consumerRecordCode: code, isRevoking: state == .unrevoked)
         }
+        #expect(decoded == states)
     }
 }

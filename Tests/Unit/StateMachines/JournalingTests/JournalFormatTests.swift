@@ -94,16 +94,13 @@ struct JournalFormatTests {
         }
     }
 
-    @Test func `the journal of an earlier version without sector checksums is replayed`() {
-        var image = JournalImage()
-        image.header.hasSectorChecksums = false
-        for offset in 0..<2 {
-            // Without sector checksums, this entry fills exactly one block.
-            let entry = JournalEntry.sample(offset: Int64(offset), size: 3_996).encoded
-            let group = JournalGroup.encode([entry], at: offset * 4_096, salt: image.header.salt)
-            image.bytes += JournalSector.payload(of: group)[0..<4_096].array
-        }
-        #expect(image.scan() == ([0, 1], false))
+    @Test(arguments: [0, 2] as [UInt8])
+    func `a header with an unknown format of groups is rejected`(format: UInt8) {
+        var bytes = JournalHeader(salt: 5, capacity: 1_000_000).encoded.array
+        #expect(JournalHeader.hasKnownGroupFormat(SharedBytes(bytes)))
+        bytes[20] = format
+        #expect(!JournalHeader.hasKnownGroupFormat(SharedBytes(bytes)))
+        #expect(JournalHeader(decoding: SharedBytes(bytes)) == nil)
     }
 
     @Test func `an entry whose topic name could leave the log directory is invalid`() {

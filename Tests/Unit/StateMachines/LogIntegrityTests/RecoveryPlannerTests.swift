@@ -195,12 +195,6 @@ private let adoptedLogs: [PlannerCase] = [
         ($0.evidence.manifest, $0.sizes[10]) = (manifest(claiming: [20]), nil)
         $0.expected.unconfirmedOffsets = offsets(10, 20)
     },
-    PlannerCase("a segment that an earlier version has marked", [.logAdopted, .missingRangeKept]) {
-        ($0.evidence.manifest, $0.sizes[10], $0.evidence.markedSegments) = (
-            nil, nil, offsets(0, 20)
-        )
-        ($0.evidence.durableEnd, $0.expected.missing) = (20, [offsets(10, 20)])
-    },
     PlannerCase("a lost manifest after a clean shutdown", [.logAdopted, .cleanShutdownTrusted]) {
         $0.loseManifest(afterCleanShutdown: true)
     },

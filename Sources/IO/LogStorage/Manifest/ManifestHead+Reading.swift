@@ -1,0 +1,42 @@
+internal import Bytes
+public import Ports
+
+extension ManifestHead {
+    /// Reads the head of the manifest of the log in `directory`. Returns nil if the log has no valid manifest.
+    public static func read(in directory: String, on fileSystem: any FileSystem) throws(FileError)
+        -> ManifestHead?
+    {
+        guard case .success(let head) = try decodeFile(in: directory, on: fileSystem) else {
+            return nil
+        }
+        return head
+    }
+
+    /// Throws if the manifest of the log in `directory` has a valid checksum and an unknown format version. Recovery
+    /// must not replace such a manifest, because the manifest may record a loss of records.
+    static func rejectUnknownVersion(in directory: String, on fileSystem: any FileSystem)
+        throws(LogError)
+    {
+        let result = try onDisk { () throws(FileError) in
+            try decodeFile(in: directory, on: fileSystem)
+        }
+        guard case .failure(.unsupportedVersion(let version)) = result else { return }
+        throw .corruptFile(
+            path: PathName.join(directory, ManifestFile.name),
+            reason:
+                "another Martlet version wrote this manifest in the unknown format \(version). Start the "
+                + "node with that version")
+    }
+
+    /// Returns nil if the file is missing, or if both copies of the head have an invalid checksum.
+    private static func decodeFile(in directory: String, on fileSystem: any FileSystem)
+        throws(FileError) -> Result<ManifestHead, DecodeError>?
+    {
+        let path = PathName.join(directory, ManifestFile.name)
+        guard fileSystem.exists(path) else { return nil }
+        let bytes = try fileSystem.open(path, .read).read(at: 0, count: ProtectedBlock.size)
+        return ProtectedBlock.decode(bytes).map { block in
+            Result { () throws(DecodeError) in try ManifestHead(decoding: block.payload) }
+        }
+    }
+}
