@@ -101,7 +101,8 @@ struct LogLoader {
         evidence.policy = policy
         evidence.wasCleanShutdown = history.wasCleanShutdown
         evidence.recoveryPoint = history.recoveryPoint
-        // After a truncation, the checkpointed log start offset may be too high, so only the manifest's value counts.
+        // A generation above 0 means that the log was truncated. The checkpointed log start offset may then be too
+        // high, so only the manifest's value counts.
         let isCheckpointValid = head.generation == 0
         evidence.startOffset = max(
             head.startOffset, isCheckpointValid ? history.logStartOffset : .zero)
