@@ -80,6 +80,8 @@ public struct LocalReplicaStatus: Equatable, Sendable {
     public var tail: [SharedBytes] = []
     /// The offset up to which the replica may have acknowledged records, to its leader or to a producer.
     public var acknowledgedEnd = Offset.zero
+    /// The offset below which the log counts its records as durable.
+    public var durableEnd = Offset.zero
 
     public init(
         key: PartitionKey, partition: TopicPartition, isLeader: Bool, leaderEpoch: LeaderEpoch,
@@ -118,6 +120,7 @@ public struct ReplicaFingerprint: Equatable, Sendable {
     fileprivate let logEndOffset: Offset
     fileprivate let highWatermark: Offset
     fileprivate let acknowledgedEnd: Offset
+    fileprivate let durableEnd: Offset
     fileprivate let newestEpochStart: Offset?
     fileprivate let logStartOffset: Offset
     fileprivate let earliestOffset: Offset
@@ -241,7 +244,7 @@ extension Partition {
             leaderEpoch: leader?.leaderEpoch ?? follower?.leaderEpoch ?? .none,
             partitionEpoch: leader?.partitionEpoch ?? assigned.partitionEpoch,
             logEndOffset: log.logEndOffset, highWatermark: highWatermark,
-            acknowledgedEnd: log.hasTail ? acknowledgedEnd : .zero,
+            acknowledgedEnd: log.hasTail ? acknowledgedEnd : .zero, durableEnd: log.durableOffset,
             newestEpochStart: log.latestEpochEntry?.startOffset, logStartOffset: log.logStartOffset,
             earliestOffset: log.earliestOffset, cleanedUpTo: log.cleanedUpTo,
             flushesBeforeAck: settings.flushBeforeAck,
@@ -262,6 +265,7 @@ extension Partition {
         status.isIncomplete = log.loss != nil
         status.needsRebuild = log.needsRebuild
         (status.tail, status.acknowledgedEnd) = (log.tailPieces, acknowledgedEnd)
+        status.durableEnd = log.durableOffset
         return status
     }
 }

@@ -58,6 +58,10 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// A replica acknowledges a batch that it keeps in memory only if a synced segment or a live journal group has the
     /// batch. Every acknowledged record therefore survives `kill -9`.
     case acknowledgedIsInAFile
+    /// A synced segment or a live journal group has every batch that a replica counts as durable.
+    case durableIsSynced
+    /// The batches that the logs of one directory keep only in memory fit into that directory's budget.
+    case tailsStayWithinBudget
     /// All replicas are byte-identical below their high watermarks.
     case logsMatch
     /// The log start offset advances only past committed records, and only if retention allows it or if a client or the

@@ -75,6 +75,16 @@ final class NodeDiskRegistry {
         for (key, log) in logs where key.node == node { log.setTail([]) }
     }
 
+    /// Returns the size in bytes that the node's disk reports.
+    func totalBytes(of node: BrokerID) -> Int { Int(disks[node]?.totalBytes ?? .max) }
+
+    /// Returns the logs of one log directory that had a tail at their last observation.
+    func logsWithTails(of node: BrokerID, in directory: String) -> [OnDiskLogView] {
+        logs.filter {
+            $1.tailBytes > 0 && $0.node == node && PathName.parent(of: $0.path) == directory
+        }.map(\.value)
+    }
+
     /// Returns whether the node is blocked on its disk, in which case it does not process incoming messages.
     func isHanging(_ node: BrokerID) -> Bool { disks[node]?.isHanging ?? false }
 

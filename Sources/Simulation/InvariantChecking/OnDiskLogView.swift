@@ -69,7 +69,8 @@ final class OnDiskLogView {
     /// The offset after the last complete batch.
     var end: Offset { unwrittenBatches.last?.fingerprint.nextOffset ?? writtenEnd }
 
-    private var writtenEnd: Offset {
+    /// The offset after the last complete batch of the segment files.
+    var writtenEnd: Offset {
         segments.last { !$0.fingerprints.isEmpty }?.fingerprints.last?.nextOffset ?? .zero
     }
 
@@ -78,11 +79,23 @@ final class OnDiskLogView {
         depth == .visible ? overlaid(in: .zero..<Offset(.max)) : []
     }
 
+    /// The size in bytes of the tail at the last observation.
+    private(set) var tailBytes = 0
+
+    /// Returns the size in bytes of the part of the tail that the segment's file still lacks.
+    func unwrittenTailBytes() -> Int {
+        refresh()
+        guard tail.directory != nil, tail.directory === directory else { return 0 }
+        return unwrittenBatches.reduce(0) { $0 + $1.view.sizeInBytes }
+    }
+
     /// Sets the batches that the log keeps in memory, and returns their fingerprints. Each piece has whole batches.
     @discardableResult
     func setTail(_ pieces: [SharedBytes]) -> [BatchFingerprint] {
         tail = (pieces.isEmpty ? nil : disk.directory(at: path), [])
+        tailBytes = 0
         for piece in pieces {
+            tailBytes += piece.count
             var sequence = RecordBatchSequence(piece)
             do throws(RecordBatchError) {
                 while let batch = try sequence.next() {

@@ -32,6 +32,11 @@ public final class SimulatedDisk: @unchecked Sendable {
     private static let defaultSyncLatency = 60...600
     /// The extra latency that is added to every fsync.
     public var extraSyncLatency = Duration.zero
+    /// The longest time that a flusher thread waits for a processor before it starts a turn, or nil if it never waits.
+    public var threadDelayMax: Duration?
+    /// The size in bytes that the disk reports. The broker derives the limits of its journal and of its tails from this
+    /// size. The size does not limit the writes, which fail only while `isFull` is true.
+    public var totalBytes = SimulatedFileSystem.freeBytes
     /// The end of the current disk stall. No fsync completes before this time.
     public private(set) var stalledUntil = Instant.zero
     /// If true, writes fail with `ENOSPC`.
@@ -78,6 +83,7 @@ public final class SimulatedDisk: @unchecked Sendable {
         stalledUntil = min(stalledUntil, time.now)
         syncLatency = Self.defaultSyncLatency
         extraSyncLatency = .zero
+        threadDelayMax = nil
         isFull = false
         failsSyncs = false
         failingDirectories = []
@@ -232,6 +238,12 @@ public final class SimulatedDisk: @unchecked Sendable {
         nameChanges = []
         durableNamesVersion += 1
         for file in paths.compactMap(file(at:)) { file.synced(file.mark) }
+    }
+
+    /// Returns a random delay for the next turn of a flusher thread. One turn in four is delayed.
+    func randomThreadDelay() -> Duration {
+        guard let threadDelayMax, time.randomInt(0...3) == 0 else { return .zero }
+        return time.microseconds(0...Int(threadDelayMax.inMilliseconds) * 1_000)
     }
 
     /// Returns a random latency for an fsync that starts now.

@@ -165,7 +165,7 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
         disk.isFull ? 0 : Self.freeBytes
     }
 
-    public func totalBytes(at path: String) throws(FileError) -> Int64 { Self.freeBytes }
+    public func totalBytes(at path: String) throws(FileError) -> Int64 { disk.totalBytes }
 
     public func volume(of path: String) throws(FileError) -> UInt64 { 0 }
 

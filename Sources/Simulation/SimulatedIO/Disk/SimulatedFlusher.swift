@@ -54,7 +54,8 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
     private func beginSoon() {
         guard !isArmed, queue.hasQueuedWork else { return }
         isArmed = true
-        time.schedule(after: time.lag + time.microseconds(5...50)) { self.begin() }
+        let delay = time.microseconds(5...50) + disk.randomThreadDelay()
+        time.schedule(after: time.lag + delay) { self.begin() }
     }
 
     private func begin() {

@@ -35,6 +35,8 @@ public struct ClusterSpec: Sendable {
     public var hasControllerListenerLoop = false
     /// If true, the seed chooses the numbers of data loops and cleaner threads (`ThreadCounts`).
     public var variesThreadCounts = false
+    /// The size in bytes that each disk reports, or nil for a large disk.
+    public var diskBytes: Int64?
     /// Lines of `server.properties` for all nodes.
     public var settings: [String] = []
     /// Additional `server.properties` lines for broker-only nodes.
@@ -58,6 +60,10 @@ public struct ClusterSpec: Sendable {
             })
     }
 
+    /// Returns the `diskBytes` of a seed. Two seeds in seven have disks so small that the budget for the tails is only
+    /// 16 or 48 KiB.
+    static func diskBytes(for seed: UInt64) -> Int64? { [2: 1 << 20, 4: 3 << 20][seed % 7] }
+
     var controllers: [Member] { members.filter(\.role.isController) }
 
     /// The log directories of each node. The first one holds the metadata log.
@@ -75,6 +81,7 @@ public struct ClusterSpec: Sendable {
             ? "\(both) combined"
             : "\(controllers.count)+\(members.count - controllers.count)"
         return shape + (hasDynamicQuorum ? ", dynamic quorum" : "")
+            + (diskBytes == nil ? "" : ", small tail budget")
     }
 
     // MARK: Settings of a node

@@ -76,6 +76,7 @@ public final class SimulatedNode: @unchecked Sendable {
         time = network.time
         var random = PRNG(seed: seed)
         disk = SimulatedDisk(time: network.time, seed: random.next())
+        if let bytes = plan.diskBytes { disk.totalBytes = bytes }
         directoryID = DirectoryID(UUID.random { random.next() })
         entropy = random
         if !isDuplicate { checker.register(id, disk, directoryID, directories) }
@@ -342,7 +343,7 @@ public final class SimulatedNode: @unchecked Sendable {
                     recoveryBranches.formUnion(server.recoveryBranches(on: loop))
                 }
             }
-            var index = 0
+            var (index, directoryWithTail) = (0, String?.none)
             server.forEachReplica(on: loop) { summary, status in
                 defer { index += 1 }
                 // If the power failed in this event loop iteration, check only leaders. A leader may already have
@@ -355,7 +356,12 @@ public final class SimulatedNode: @unchecked Sendable {
                 } else if index == seen.count {
                     seen.append(summary)
                 }
-                checker.observe(status(), of: incarnation)
+                let status = status()
+                if !status.tail.isEmpty { directoryWithTail = status.directory }
+                checker.observe(status, of: incarnation)
+            }
+            if let directoryWithTail, loop.process.isAlive {
+                checker.checkTailBudget(of: directoryWithTail, on: incarnation.node)
             }
         }
     }

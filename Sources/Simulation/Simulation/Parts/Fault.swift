@@ -11,6 +11,8 @@ enum Fault: String, CaseIterable, Sendable {
     /// All brokers stop one after another, cleanly or not, and then start in another order.
     case rollingOutage
     case electionStorm
+    /// The metadata loop of a node is busy for up to three seconds, while the node's other loops run.
+    case metadataLoopStall
     /// A follower or a request fails while the follower joins the ISR.
     case isrExpansionFailure
     /// Leadership moves without a failure, while the metadata of another broker is delayed.
@@ -25,6 +27,8 @@ enum Fault: String, CaseIterable, Sendable {
 
     // Disks.
     case diskStall, slowDisk, fullDisk, failedSync, ignoredSync, diskReplacement, directoryFailure
+    /// The disk threads of a node start their work late, so that event loops act between the steps of a flush.
+    case delayedDiskThreads
     /// A bit of a segment flips, or a segment is deleted or shortened.
     case segmentDamage
     /// A bit flips in the base offset or the leader epoch of a batch. The batch's checksum covers neither field.
@@ -32,8 +36,10 @@ enum Fault: String, CaseIterable, Sendable {
     /// The manifests of some logs have a flipped bit or are shortened while their broker is down, or all brokers lose
     /// their manifests.
     case manifestDamage
-    /// A bit of a journal flips, or the journal is shortened, while the broker is down.
+    /// A bit of a journal flips, or the journal is shortened, while the broker is down. The segments have all records.
     case journalDamage
+    /// A journal is damaged after `kill -9`, while it has the broker's only copy of the tails.
+    case tailLoss
     /// The newest segments of a log are removed or shortened while the broker is down.
     case logEndLoss
     /// Bits of a broker's transaction indexes flip while the broker is down.
@@ -84,7 +90,8 @@ enum Fault: String, CaseIterable, Sendable {
             .ignoredSync, .diskReplacement, .directoryFailure, .segmentDamage, .descriptorShortage,
             .storeErrors, .storeOutage, .damagedObjects, .lostDerivedFiles, .backupCrash,
             .batchHeaderDamage, .transactionIndexDamage, .manifestDamage, .journalDamage,
-            .logEndLoss, .rollingOutage, .lastingOutage, .bucketAttachment:
+            .logEndLoss, .rollingOutage, .lastingOutage, .bucketAttachment, .metadataLoopStall,
+            .delayedDiskThreads, .tailLoss:
             .random
         case .powerLossAfterTruncation, .isrExpansionFailure, .laggingMetadata, .checkpointFailure:
             .triggered
@@ -103,6 +110,7 @@ enum Fault: String, CaseIterable, Sendable {
             .damagedObjects: [.tiering], .lostDerivedFiles: [.tiering],
             .backupCrash: [.backup], .clusterRestore: [.backup],
             .transactionIndexDamage: [.transactions], .journalDamage: [.journal],
+            .tailLoss: [.journal],
             .bucketAttachment: [.tiering], .remoteIndexLoss: [.tiering],
         ]
         return table[self] ?? []

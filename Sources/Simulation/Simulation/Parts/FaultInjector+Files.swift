@@ -12,10 +12,13 @@ extension FaultInjector {
     /// Damages a manifest, a journal or the end of a log while its broker is down. Returns whether the fault has taken
     /// effect, or nil if `fault` is of another kind.
     func injectIntoFile(_ fault: Fault) -> Bool? {
-        guard [.manifestDamage, .journalDamage, .logEndLoss].contains(fault) else { return nil }
+        guard [.manifestDamage, .journalDamage, .logEndLoss, .tailLoss].contains(fault) else {
+            return nil
+        }
         let node = cluster.pick(cluster.brokers)
         guard node.isServing else { return false }
         if fault == .logEndLoss { return loseLogEnd(on: node) }
+        if fault == .tailLoss { return loseTails(on: node) }
         if fault == .manifestDamage, cluster.isChosen(oneIn: 2) { return emptyAllManifests() }
         let candidates =
             fault == .journalDamage
@@ -25,7 +28,7 @@ extension FaultInjector {
         guard !existing.isEmpty, fault != .journalDamage || !node.disk.isFull else { return false }
         let paths = cluster.shuffled(existing).prefix(cluster.randomInt(1...existing.count))
         restart(node) {
-            // The journal is the only local copy of the tails. `logEndLoss` covers a replica that loses records.
+            // The journal is the only local copy of the tails. `tailLoss` covers the loss of that copy.
             if fault == .journalDamage { node.restoreSegmentsFromJournals() }
             for path in paths { damage(path, on: node) }
         }
@@ -87,6 +90,22 @@ extension FaultInjector {
                 cluster.timeline.add("disk of node \(node.id.rawValue) loses \(path)")
                 node.disk.remove(path)
             }
+        }
+        return true
+    }
+
+    /// Kills a broker and damages its journals, so that the broker loses the acknowledged records of its tails.
+    private func loseTails(on node: SimulatedNode) -> Bool {
+        let paths = node.directories.map { "\($0)/\(JournalFile.name)" }
+            .filter { node.disk.bytes(of: $0)?.isEmpty == false }
+        guard replaced == nil, !paths.isEmpty else { return false }
+        replaced = node.id
+        cluster.checker.exempt(node.id)
+        restart(node) {
+            for partition in allPartitions {
+                cluster.checker.willLoseLogEnd(of: partition, on: node.id)
+            }
+            for path in paths { damage(path, on: node) }
         }
         return true
     }

@@ -23,6 +23,9 @@ extension FaultInjector: SwarmPart {
             .clusterPowerLoss: { [self] in for node in cluster.nodes { losePower(node) } },
             .clockJump: { [self] in jumpClock(of: node) }, .electionStorm: beginElectionStorm,
             .lastReplicaFailure: shrinkISRToOneReplica, .slowBroker: slowDownBroker,
+            .metadataLoopStall: { [self] in
+                node.stallMetadataLoop(for: .milliseconds(cluster.randomInt(100...3_000)))
+            },
         ]
         return actions[fault]?() != nil
     }
@@ -41,6 +44,7 @@ extension FaultInjector: SwarmPart {
         }
         let actions: [Fault: (SimulatedNode) -> Void] = [
             .directoryFailure: failDirectory, .descriptorShortage: changeDescriptorSupply,
+            .delayedDiskThreads: delayDiskThreads,
         ]
         return actions[fault].map { action in
             action(node)

@@ -105,6 +105,7 @@ final class FaultInjector {
         guard !cluster.time.isHalted else { return }
         faultCount += 1
         if faults.contains(.descriptorShortage) { changeDescriptorSupply(of: randomNode()) }
+        if faults.contains(.delayedDiskThreads) { delayDiskThreads(of: randomNode()) }
         let node = randomNode()
         if !corruptiblePartitions.isEmpty, cluster.randomInt(0...2) == 0 {
             flipBit(on: node)
@@ -187,6 +188,13 @@ final class FaultInjector {
         if fault == .failedSync { node.disk.failsSyncs = true }
         cluster.timeline.add("disk of node \(node.id.rawValue): \(fault.rawValue)")
         return true
+    }
+
+    /// Lets the node's disk threads start their turns late, until the faults are healed.
+    func delayDiskThreads(of node: SimulatedNode) {
+        let delay = Duration.milliseconds(cluster.pick([5, 30, 150]))
+        node.disk.threadDelayMax = delay
+        cluster.timeline.add("disk threads of node \(node.id.rawValue) wait for up to \(delay)")
     }
 
     /// Makes the node see a randomly chosen level of file descriptor pressure. The level stays the same when the node

@@ -4,7 +4,9 @@
 /// A reason must state why no guarantee covers the combination. A failure of Martlet is not a reason.
 public struct SwarmExclusion: Sendable {
     /// The faults that destroy records of one replica.
-    private static let replicaLosses: [Fault] = [.diskReplacement, .restoredBroker, .logEndLoss]
+    private static let replicaLosses: [Fault] = [
+        .diskReplacement, .restoredBroker, .logEndLoss, .tailLoss,
+    ]
     private static let replicaDamage =
         replicaLosses + [.segmentDamage, .batchHeaderDamage, .manifestDamage, .journalDamage]
 

@@ -91,7 +91,7 @@ struct SwarmSelection: Equatable, Sendable {
         if fault == .longAbsence || fault == .rollingOutage { return 2 }
         if fault == .uncleanElection || fault == .laggingMetadata { return 3 }
         if fault == .slowBroker { return 30 }
-        if fault == .lastingOutage || fault == .journalDamage { return 8 }
+        if fault == .lastingOutage || fault == .journalDamage || fault == .tailLoss { return 8 }
         // Scripted fault sequences are selected less often, because they take several times as long as the other
         // faults.
         let isLong = fault.timing == .episode || fault.timing == .last

@@ -27,6 +27,8 @@ struct FaultInjectionFeatures {
     let targetsISRChanges: Bool
     /// If true, nodes occasionally run low on file descriptors.
     let lacksDescriptors: Bool
+    /// If true, the disk threads of the nodes often start their work late.
+    let delaysDiskThreads: Bool
     /// If true, the simulation starts with an `IsolatedLeaderCheck`.
     let isolatesLeader: Bool
 
@@ -37,6 +39,7 @@ struct FaultInjectionFeatures {
         targetsISRChanges = seed % 4 == 3
         isolatesLeader = seed % 4 == 2
         lacksDescriptors = seed % 32 == 29
+        delaysDiskThreads = seed % 11 > 7
         guard seed.isMultiple(of: 3) else {
             changesVoters = seed % 4 == 1
             return
@@ -60,6 +63,7 @@ struct FaultInjectionFeatures {
             (true, .diskReplacement), (lacksDescriptors, .descriptorShortage),
             (failsCheckpoints, .checkpointFailure), (targetsISRChanges, .isrExpansionFailure),
             (losesPowerAfterTruncation, .powerLossAfterTruncation),
+            (delaysDiskThreads, .delayedDiskThreads),
         ]
         return Set(choices.filter(\.0).map(\.1))
     }
@@ -92,7 +96,7 @@ struct FaultInjectionFeatures {
             (losesPowerAfterTruncation, "power loss after truncation"),
             (failsCheckpoints, "checkpoint faults"),
             (targetsISRChanges, "ISR faults"), (paddingBytes > 0, "large records"),
-            (lacksDescriptors, "few descriptors"),
+            (lacksDescriptors, "few descriptors"), (delaysDiskThreads, "delayed disk threads"),
         ]
         return labels.filter(\.0).map { ", \($0.1)" }.joined()
     }

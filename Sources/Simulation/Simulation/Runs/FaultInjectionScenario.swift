@@ -68,6 +68,7 @@ public final class FaultInjectionScenario {
         let changesVoters = features.changesVoters && plan.controllers.count >= 3
         if changesVoters { plan.hasDynamicQuorum = true }
         plan.variesThreadCounts = true
+        plan.diskBytes = ClusterSpec.diskBytes(for: seed)
         let cluster = SimulatedCluster(seed: seed, plan)
         self.cluster = cluster
         cluster.timeline.isRecording = recordsTimeline

@@ -236,6 +236,7 @@ extension ClusterSpec {
         hasDynamicQuorum = changesVoters || controllers.count > 1 && random.nextInt(2) == 0
         hasControllerListenerLoop = true
         variesThreadCounts = true
+        diskBytes = Self.diskBytes(for: seed)
         fetchesFromFollowers = selection.has(.followerFetching)
         if selection.has(.directoryMoves) || selection.has(.directoryFailure) { directoryCount = 2 }
         if selection.has(.tiering) {
