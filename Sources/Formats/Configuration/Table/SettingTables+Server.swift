@@ -60,7 +60,7 @@ extension SettingTables {
             .int(
                 "num.event.loops", nil, valid: .within(1...256),
                 "Martlet only. Number of event loops that serve clients and own partitions. Defaults "
-                    + "to the number of processors, but at least 2 and at most 32. A memory limit can "
+                    + "to the number of processors, but at least 2 and at most 8. A memory limit can "
                     + "lower the number."),
             .int(
                 "num.io.threads", 8, valid: .atLeast(1), update: .clusterWide,

@@ -17,19 +17,24 @@ public struct LeaderEpochCache: Hashable, Sendable {
         }
     }
 
-    public private(set) var entries: [Entry]
+    public private(set) var entries: [Entry] {
+        didSet { latest = entries.last }
+    }
+    /// The latest leader epoch and its start offset, or nil if the log has had no leader yet. Appends and most fetches
+    /// need only this copy of the last entry, which saves them a cache miss.
+    public private(set) var latest: Entry?
 
-    public init(_ entries: [Entry] = []) { self.entries = entries }
-
-    /// The latest leader epoch and its start offset, or nil if the log has had no leader yet.
-    public var latest: Entry? { entries.last }
+    public init(_ entries: [Entry] = []) {
+        self.entries = entries
+        latest = entries.last
+    }
 
     /// Records that `epoch` starts at `offset`. Conflicting entries (with an equal or higher epoch or start offset)
     /// belong to a truncated part of the log and are removed. Returns true if the cache changed.
     @discardableResult
     public mutating func assign(_ epoch: LeaderEpoch, at offset: Offset) -> Bool {
         guard epoch >= .zero else { return false }
-        if let last = entries.last, last.epoch == epoch, last.startOffset <= offset { return false }
+        if let latest, latest.epoch == epoch, latest.startOffset <= offset { return false }
         while let last = entries.last, last.epoch >= epoch || last.startOffset >= offset {
             entries.removeLast()
         }
@@ -43,11 +48,9 @@ public struct LeaderEpochCache: Hashable, Sendable {
     /// entries, returns `epoch` itself with the start offset of the first entry (KIP-279).
     public func endOffset(of epoch: LeaderEpoch, logEndOffset: Offset) -> OffsetAndEpoch {
         let unknown = OffsetAndEpoch(offset: .none, epoch: .none)
-        guard epoch >= .zero, let first = entries.first, let last = entries.last else {
-            return unknown
-        }
-        if epoch == last.epoch { return OffsetAndEpoch(offset: logEndOffset, epoch: epoch) }
-        guard epoch < last.epoch else { return unknown }
+        guard epoch >= .zero, let latest else { return unknown }
+        if epoch == latest.epoch { return OffsetAndEpoch(offset: logEndOffset, epoch: epoch) }
+        guard epoch < latest.epoch, let first = entries.first else { return unknown }
         guard epoch >= first.epoch else {
             return OffsetAndEpoch(offset: first.startOffset, epoch: epoch)
         }

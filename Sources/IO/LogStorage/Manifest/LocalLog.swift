@@ -12,7 +12,12 @@ final class LocalLog {
     let manifest: ManifestFile
 
     /// The segments in ascending order of base offset. The list is never empty, and ends with the active segment.
-    var segments: [Segment]
+    var segments: [Segment] {
+        didSet { active = segments.last ?? active }
+    }
+    /// The last segment. It is stored separately, because every request for the partition reads it, and reaching it
+    /// through the list would cost another cache miss.
+    private(set) var active: Segment
     /// The last run of batches that is synced in the segment files. This value is a copy: later appends may have
     /// extended the same span in the segment.
     var syncedSpan: LogSpan
@@ -34,11 +39,10 @@ final class LocalLog {
         self.directory = directory
         self.fileSystem = fileSystem
         manifest = ManifestFile(in: directory, id: id, on: fileSystem)
-        segments = [Segment(at: .zero, in: directory, on: fileSystem, isOnDisk: false, now: now)]
+        active = Segment(at: .zero, in: directory, on: fileSystem, isOnDisk: false, now: now)
+        segments = [active]
         syncedSpan = LogSpan(emptyAt: .zero)
     }
-
-    var active: Segment { segments[segments.count - 1] }
 
     /// True if the segment files have bytes beyond `syncedSpan`, or if a later segment has been started.
     var hasUnclaimedBytes: Bool { syncedSpan.end.precedes(active.spans.end) }

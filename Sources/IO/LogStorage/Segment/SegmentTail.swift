@@ -15,13 +15,14 @@ struct SegmentTail: Sendable {
 
     /// The byte position in the segment at which the tail starts. The segment's file has all earlier bytes.
     private(set) var start: Int
+    /// The byte position in the segment at which the tail ends.
+    private(set) var end: Int
     /// The bytes of each append, with the byte position in the segment at which they end.
     private var pieces: [(end: Int, bytes: SharedBytes)] = []
 
-    init(at start: Int) { self.start = start }
+    init(at start: Int) { (self.start, end) = (start, start) }
 
-    var end: Int { pieces.last?.end ?? start }
-    var isEmpty: Bool { pieces.isEmpty }
+    var isEmpty: Bool { start == end }
 
     /// The number of bytes with which the tail counts against its `TailBudget`.
     var cost: Int {
@@ -35,7 +36,8 @@ struct SegmentTail: Sendable {
 
     /// Appends a copy of `bytes`, because `bytes` is usually a slice of a large request or response.
     mutating func append(_ bytes: SharedBytes) {
-        pieces.append((end + bytes.count, bytes.detached()))
+        end += bytes.count
+        pieces.append((end, bytes.detached()))
     }
 
     /// Removes the pieces that end at or below `position`.
@@ -50,6 +52,10 @@ struct SegmentTail: Sendable {
     func pieces(in range: Range<Int>) -> [SharedBytes] {
         var found: [SharedBytes] = []
         guard !range.isEmpty else { return found }
+        // The journal and the followers usually read exactly the newest append.
+        if range.upperBound == end, let last = pieces.last, last.bytes.count == range.count {
+            return [last.bytes]
+        }
         for (end, bytes) in pieces[pieces.firstIndexAfter { $0.end > range.lowerBound }...] {
             let begin = end - bytes.count
             guard begin < range.upperBound else { break }

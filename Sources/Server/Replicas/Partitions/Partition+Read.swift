@@ -72,8 +72,10 @@ extension Partition {
         fetch target: FetchPartitionParams, by follower: BrokerID, brokerEpoch: BrokerEpoch
     ) -> FetchPartitionResult? {
         guard leader != nil, !target.hasDiverged else { return nil }
+        // The eligibility matters only for a follower that may join the ISR.
         let isEligible =
-            (!target.isFollowerDiskFull || admitsFullFollower(at: target.fetchOffset))
+            leader?.inSyncReplicas.contains(follower) == false
+            && (!target.isFollowerDiskFull || admitsFullFollower(at: target.fetchOffset))
             && replicaManager.isEligibleForISR(follower, brokerEpoch)
             && max(target.logStartOffset, .zero) >= log.earliestOffset
             && !replicaManager.isKeptOutOfISR(follower, of: self)

@@ -15,8 +15,8 @@ enum FetchSessionLimits {
     /// and followers together may have twice this number.
     static let partitionsMax = 500_000
     /// The number of fetch session slots for followers, per log directory of each registered broker. A follower has one
-    /// session for each pair of event loop and log directory, and has at most 32 loops. The value is twice that number,
-    /// because a restarted follower leaves its old sessions behind.
+    /// session for each pair of event loop and log directory, and has at most 8 loops by default. The value suffices for
+    /// 32 loops, even after a restarted follower has left its old sessions behind.
     static let followerSlotsPerDirectory = 64
     /// The length of the longest valid topic name.
     static let nameBytesMax = 249

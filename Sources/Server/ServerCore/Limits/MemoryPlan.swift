@@ -18,7 +18,7 @@ public struct MemoryPlan: Sendable {
     static let bytesPerSessionPartition = 256
     /// The range of the default number of data loops. Each loop has its own replica fetchers, so more loops raise the
     /// cost of the same traffic, and a container without a CPU limit sees all processors of its host.
-    private static let defaultDataLoopCounts = 2...32
+    private static let defaultDataLoopCounts = 2...8
 
     /// The bytes that the broker process may use, or nil if it has no limit.
     public let limit: Int?

@@ -13,8 +13,8 @@ struct MemoryPlanTests {
         #expect(!plan.isSmall && plan.socketBufferBytes == nil)
     }
 
-    @Test(arguments: [(1, 2), (2, 2), (12, 12), (32, 32), (192, 32)])
-    func `a node has one data loop per processor, but at least 2 and at most 32`(
+    @Test(arguments: [(1, 2), (2, 2), (6, 6), (8, 8), (192, 8)])
+    func `a node has one data loop per processor, but at least 2 and at most 8`(
         processorCount: Int, expected: Int
     ) {
         let plan = MemoryPlan.unlimited
