@@ -24,7 +24,8 @@ package final class TaskWarnings {
     /// A function that receives the kind and the subject of each warning that is set, even if the warning is not new.
     package var onWarning: ((_ event: String, _ subject: String) -> Void)?
     /// A function that is called whenever a change event has null or a substitute instead of a column's real value. The
-    /// function is called even if the settings suppress the warning. `cause` returns complete sentences.
+    /// function is called even if the settings suppress the warning. `cause` returns an explanation for the user,
+    /// written in complete sentences.
     package var onLostValue: ((_ table: String, _ cause: () -> String) -> Void)?
     private let report: ([String]) -> Void
     private var kinds: [WarningGroup] = []

@@ -22,8 +22,8 @@ struct BulkOperation: Hashable {
     let document: JSONValue?
 
     /// True if the document ID consists of the record's topic, partition and offset. Another record can have the same
-    /// ID if the topic was recreated or the cluster was restored. Such an operation therefore creates a document, but
-    /// never replaces a document (decision 0376).
+    /// ID if the topic was recreated or the cluster was restored. An operation with such an ID therefore only creates a
+    /// document, and never replaces an existing document (design decision 0376).
     var hasPositionAsID: Bool { id != nil && !hasKeyAsID }
 
     /// Returns this operation with the record's fingerprint appended to the document ID. The sink uses the longer ID if

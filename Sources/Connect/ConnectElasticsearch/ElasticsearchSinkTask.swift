@@ -171,8 +171,8 @@ final class ElasticsearchSinkTask: SinkTask {
                 "A data stream has not accepted the record at offset \(record.offset) of \(record.origin), because "
                     + "a document with the record's key exists. To keep all records of a key, set key.ignore=true."
             )
-        // The remaining conflicts are expected. Either the record's version header is not newer than the stored
-        // document, or the target already contains this record.
+        // Any other conflict is expected and can be ignored. Either the version in the record's header is not newer
+        // than the version of the stored document, or the index or data stream already contains this record.
         case (.written, _), (.conflict, _): break
         }
         conflicts.recordWrite(operation, at: record.offset, in: record.origin)

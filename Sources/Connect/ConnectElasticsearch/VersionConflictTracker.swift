@@ -1,11 +1,12 @@
 internal import ConnectAPI
 
-/// A tracker that detects whether an Elasticsearch version conflict has lost data. The tracker applies if the sink uses
-/// record offsets as document versions (docs/design/connect.md).
+/// A tracker that detects whether an Elasticsearch version conflict has caused data loss. The tracker applies if the
+/// sink uses record offsets as document versions (docs/design/connect.md).
 ///
-/// A conflict is harmless if the task is sending records again, because the stored document then came from a later
-/// record of the same partition. The stored version is that record's offset, so the tracker expects a record for the
-/// same document at that offset. If there is no such record, the server has discarded current data.
+/// A conflict is harmless if the task is resending old records, because the stored document then came from a later
+/// record of the same partition. The document's version is the offset of that later record. The tracker therefore
+/// expects the task to reach a record for the same document at that offset. If no such record arrives, the rejected
+/// record was not outdated, and its data is lost.
 struct VersionConflictTracker {
     /// A record that the server has not written, because its document has a higher version.
     struct Conflict: Hashable {

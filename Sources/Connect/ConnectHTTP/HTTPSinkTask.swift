@@ -172,8 +172,8 @@ final class HTTPSinkTask: SinkTask {
                 "\(message) The task does not follow redirects, because a redirect could reveal the credentials.",
                 remedy: "Set http.api.url to the final URL.")
         }
-        // A 404 or 410 for a tombstone concerns only this record if the URL depends on the record. The resource may
-        // already be deleted, for example because the tombstone is redelivered.
+        // If each record has its own URL, a 404 or 410 for a tombstone is an error of that record and not of the
+        // endpoint. The resource may already be deleted, for example because the tombstone is redelivered.
         let isMissingKey =
             first.record.value.value.isNull && [404, 410].contains(response.status)
             && url.render(["", "a"]) != url.render(["", "b"])

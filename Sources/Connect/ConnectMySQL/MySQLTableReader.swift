@@ -5,8 +5,8 @@ internal import ConnectVerification
 internal import SQLClient
 
 /// The reader of MySQL and MariaDB tables for the comparison of each captured table with its topic. The reader uses one
-/// unordered query for each table, without the sorting and paging of snapshots. A bug in the sorting or paging
-/// therefore cannot hide the same rows from the comparison.
+/// unordered query for each table, and does not share the sorting and paging code of snapshots. If a bug in that code
+/// makes a snapshot skip rows, the comparison therefore still reads these rows.
 final class MySQLTableReader: CapturedTableReader {
     private static let lockWaitTimeoutError = 1205
 
@@ -104,7 +104,8 @@ final class MySQLTableReader: CapturedTableReader {
         return connection
     }
 
-    /// Starts the query of a table, and calls `body` with the scan and with the `source` field for the table's events.
+    /// Starts a query that scans a table. Then calls `body` with the scan, and with the value of the `source` field for
+    /// the table's change events.
     private func withScan<Result>(
         of name: String, suffix: String, _ body: (TableScan, _ origin: Value) throws -> Result
     ) throws(ConnectError) -> Result {

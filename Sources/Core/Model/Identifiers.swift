@@ -80,8 +80,8 @@ public struct ProducerID: Hashable, Comparable, Sendable, RawRepresentable {
 
     /// The producer id -1, which means that a batch has no producer id.
     public static let none = ProducerID(-1)
-    /// The first producer ID of the range from which the controller never allocates IDs. The schema registry and
-    /// `martlet restore` choose their own producer IDs from this range. Backups and mirrors ignore the range when they
-    /// determine the highest producer ID in use.
+    /// The start of the range of producer IDs that the controller never allocates. The schema registry and `martlet
+    /// restore` choose their own producer IDs from this range. Backups and mirrors ignore the range when they determine
+    /// the highest producer ID in use.
     package static let firstSelfAssigned = ProducerID(1 << 62)
 }

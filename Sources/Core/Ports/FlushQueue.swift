@@ -2,8 +2,8 @@ public import Model
 
 /// The scheduler of a flusher, which tracks queued and running sync requests (docs/design/storage.md).
 ///
-/// All queued requests start together as one batch. A batch starts immediately if it fits next to the
-/// running ones, and otherwise when enough of them have finished. A request on an idle disk thus waits for a single
+/// All queued requests start together as one batch. A batch starts immediately if the limit on concurrent syncs
+/// permits, and otherwise when enough running batches have finished. A request on an idle disk thus waits for a single
 /// sync, while batches grow on a busy disk.
 public struct FlushQueue: Sendable {
     /// The maximum number of concurrent file and directory syncs. A sync batch runs alone if it exceeds this limit or
@@ -41,11 +41,11 @@ public struct FlushQueue: Sendable {
 
     public init() {}
 
-    /// The earliest `lastProgress` among the batches that are syncing, or nil if no batch is syncing.
+    /// The earliest time at which one of the syncing batches last made progress, or nil if no batch is syncing.
     public var busySince: Instant? { running.filter(\.isSyncing).map(\.lastProgress).min() }
 
-    /// The time since which pending syncs have waited for a running batch that makes no progress, or nil if no sync is
-    /// pending. That batch may be syncing or running other blocking work.
+    /// The time of the last progress of the running batch that the pending syncs wait for, or nil if no sync is
+    /// pending. That batch may be syncing files or running other blocking work.
     public var blockedSince: Instant? {
         busySince ?? (requests.isEmpty ? nil : running.first?.lastProgress)
     }
@@ -78,8 +78,9 @@ public struct FlushQueue: Sendable {
         return batch
     }
 
-    /// Records that `batch` has completed an fsync, either for a sync request or in its other work. A batch can run
-    /// several fsyncs in sequence, and their total time must not count as one stalled sync.
+    /// Records that `batch` has completed an fsync, either for a sync request or as part of other blocking work that
+    /// the batch runs. A batch can run several fsyncs in sequence, and their total time must not count as one stalled
+    /// sync.
     public mutating func recordProgress(of batch: SyncBatch, at now: Instant) {
         guard let index = running.firstIndex(where: { $0.number == batch.number }) else { return }
         running[index].lastProgress = max(running[index].lastProgress, now)

@@ -1,8 +1,9 @@
-/// The state machine that decides when changed credential files are loaded again. The key stores and trust stores of
-/// TLS contexts and the secret files of a node all follow its rules.
+/// The state machine that decides when changed credential files are reloaded. It applies to TLS key stores, TLS trust
+/// stores and the secret files of a node.
 ///
-/// The owner reads the files every `checkInterval`. Changed files are loaded when they have stayed the same for two
-/// checks. The delay skips a file that is half written, and a new key whose certificate has not been written yet.
+/// The caller reads the files every `checkInterval`. Changed files are loaded once two consecutive checks have found
+/// the same contents. This delay avoids loading a half-written file, or a new key whose certificate has not been
+/// written yet.
 public struct RenewalWatch: Sendable {
     /// The time between two checks of the files.
     public static let checkInterval = Duration.seconds(2)
@@ -10,16 +11,18 @@ public struct RenewalWatch: Sendable {
     /// meantime. If the files are still invalid, the repeated rejection keeps the problem in the node's health report.
     private static let checksPerRejection = 10
 
-    /// The hash of the contents at the last check, or nil if the files could not be read.
+    /// The hash of the credential files' contents at the last check, or nil if the files could not be read.
     private var contentHash: Int?
     private var isLoadPending = false
-    /// The number of checks since the last load was rejected, or nil if it was not rejected.
+    /// The number of periodic checks since the credential files were rejected as invalid, or nil if the last reload did
+    /// not reject the files.
     private var checksSinceRejection: Int?
 
-    /// - Parameter contentHash: The hash of the contents that are in use.
+    /// - Parameter contentHash: The hash of the contents of the credential files that are currently loaded.
     public init(contentHash: Int) { self.contentHash = contentHash }
 
-    /// Records a check, and returns true if the files are to be loaded now.
+    /// Records the result of a periodic check of the credential files. Returns true if the caller must reload the files
+    /// now.
     ///
     /// - Parameter contentHash: The hash of the files' contents, or nil if the files could not be read.
     public mutating func filesRead(contentHash: Int?) -> Bool {

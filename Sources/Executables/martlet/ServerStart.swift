@@ -75,7 +75,8 @@ enum ServerStart {
             printError("cannot start: \(error)")
             return false
         }
-        // The kernel sends no signal for a parent that exited before the call above.
+        // Check that the parent is still running. If the parent exited before the call of `endWithParent`, the kernel
+        // never sends the signal that ends this process.
         guard supervisor == String(HostProcess.parentID) else {
             printError("cannot start: the `martlet up` process that started this node has exited")
             return false

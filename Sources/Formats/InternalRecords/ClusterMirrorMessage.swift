@@ -20,10 +20,11 @@ public enum MirrorPhase: Int8, CaseIterable, Sendable {
     case logTruncation = 2
     case mirroring = 3
     case paused = 4
-    /// The source topic is made read-only, and its last records are copied.
+    /// A planned switch to the destination cluster is in progress. The mirror makes the source topic read-only, and
+    /// copies the remaining records.
     case switching = 5
-    /// The failover is in progress. The replicas truncate their logs to the cut, which is a transactionally consistent
-    /// set of end offsets. The group coordinators commit the group offsets that match the cut.
+    /// The failover is in progress. The replicas truncate their logs to a transactionally consistent set of end
+    /// offsets. The group coordinators commit the consumer group offsets that match these end offsets.
     case stopping = 6
     /// The failover is complete, and the topic is an ordinary, writable topic.
     case stopped = 7
@@ -61,20 +62,22 @@ public enum ClusterMirrorAction: Int8, Sendable {
     case resume = 6
     case stop = 7
     case switchOver = 8
-    /// Verifies, after a planned switch to the destination cluster, that the source's logs still end at the offsets at
-    /// which the destination took over.
+    /// Verifies, after a planned switch to the destination cluster, that the source's logs have not grown or shrunk
+    /// since the destination took over.
     case verifySwitch = 9
 }
 
-/// The operator's choice of where a failover truncates the mirrored topics that contain transactions (decision 0501).
+/// The operator's choice of the offsets to which a failover truncates mirrored topics that contain transactions
+/// (decision 0501).
 public enum FailoverChoice: Int8, Sendable {
-    /// The failover behaves like `exact` if that removes at most a few seconds of mirrored records. Otherwise the
-    /// failover is rejected.
+    /// The failover truncates the logs as with `exact`, provided that the truncation removes at most a few seconds of
+    /// mirrored records. Otherwise the failover is rejected.
     case automatic = 0
-    /// The logs are truncated to their transactionally consistent end offsets (the cut), so every transaction is
-    /// complete or absent.
+    /// The logs are truncated to transactionally consistent end offsets, so every transaction is either complete or
+    /// absent.
     case exact = 1
-    /// The logs keep all copied records, and the open transactions are aborted. Transactions can be partial.
+    /// The logs keep all mirrored records, and the open transactions are aborted. The destination may then have only a
+    /// part of a transaction.
     case keepCopied = 2
 }
 
@@ -93,7 +96,8 @@ extension ClusterMirrorChangeResult: ClusterMirrorMessage {}
 extension ClusterMirrorCommand: ClusterMirrorMessage {}
 extension ClusterMirrorResult: ClusterMirrorMessage {}
 
-/// A query is sent in a DescribeCluster request, like a command, so the query and its response need their own tag.
+/// Both a mirror query and a mirror command are sent as a tagged field of a DescribeCluster request. The query and its
+/// response therefore need a different tag than the command.
 extension ClusterMirrorQuery: ExtensionMessage {
     public static var tag: UInt32 { 0x4da1 }
 }
@@ -106,12 +110,13 @@ extension ClusterMirrorReport: ExtensionMessage {
 /// of topic configs, and the raw value is the topic's `max.message.bytes`.
 ///
 /// The configs force compression, and every compressed data batch is larger than 79 bytes, so producers cannot write. A
-/// transaction marker has 78 bytes and is never compressed, so open transactions can still end. The two raw values let
-/// the source cluster show whether the switch has completed.
+/// transaction marker has 78 bytes and is never compressed, so open transactions can still end. Both 78 and 79 work as
+/// the limit, so the choice between them records in the source cluster whether the switch has completed.
 public enum SwitchFence: String, Sendable {
-    /// The switch is in progress or was interrupted, so it is possible that no cluster accepts writes.
+    /// The switch to the destination cluster is in progress or was interrupted. The topic may be read-only in both
+    /// clusters.
     case pending = "78"
-    /// The destination has taken over the topic.
+    /// The switch has completed, and the destination cluster has taken over the topic.
     case completed = "79"
 
     /// The names of the topic configs that the fence sets, in ascending order.
@@ -139,8 +144,8 @@ extension MirroredTopicState: ClusterMirrorMessage {
         set { phaseCode = newValue.rawValue }
     }
 
-    /// True if the phase is known, the topic has partitions, and the offsets of each partition are valid and
-    /// consistent.
+    /// True if the phase code is known, the topic has partitions, and all offsets are in the valid range. In addition,
+    /// no partition's log start offset or stable offset may exceed its end offset.
     public var isWellFormed: Bool {
         let offsets = 0...PartitionCut.unlimited
         return MirrorPhase(rawValue: phaseCode) != nil && !partitions.isEmpty
@@ -153,11 +158,12 @@ extension MirroredTopicState: ClusterMirrorMessage {
 }
 
 extension MirroredTopicState.PartitionCut {
-    /// The value of `endOffset` and `stableOffset` that means "no limit". A failover does not truncate such a log.
+    /// The special value of `endOffset` and `stableOffset` that means "no limit". A failover does not truncate a log
+    /// whose offsets have this value.
     public static let unlimited: Int64 = 1 << 62
 
-    /// True while a failback has not yet found the offset at which this log diverges from the source. Until then, the
-    /// log is not truncated and contains no mirrored records.
+    /// True while a failback, which mirrors records back to the original cluster, has not yet found the offset at which
+    /// this log diverges from the source's log. Until then, the log is not truncated and contains no mirrored records.
     public var keepsOwnRecords: Bool { endOffset == Self.unlimited }
 }
 

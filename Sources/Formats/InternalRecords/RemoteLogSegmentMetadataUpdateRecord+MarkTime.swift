@@ -2,8 +2,9 @@ public import Bytes
 public import Model
 internal import Wire
 
-/// The private tagged field that records when the broker wrote a remote segment's deletion mark. The mark is an empty
-/// object in the bucket that starts the grace period before the segment is removed (docs/design/tiered-storage.md).
+/// The private tagged field that records when the broker marked a remote segment for deletion. The broker marks a
+/// segment by writing an empty object to the bucket, which starts the grace period before the segment is removed
+/// (docs/design/tiered-storage.md).
 extension RemoteLogSegmentMetadataUpdateRecord {
     private static let markTimeTag: UInt32 = 0x4d4c + 25
 

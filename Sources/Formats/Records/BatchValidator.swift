@@ -99,7 +99,8 @@ public enum BatchValidator {
         }
     }
 
-    /// Checks that the offsets of the validated `records` ascend and lie within the offsets of their batch.
+    /// Checks that the offset deltas of `records` are strictly increasing and do not exceed the batch's last offset
+    /// delta. The records must already have been validated.
     private static func checkOffsetsAscend(in records: SharedBytes, of header: RecordBatchHeader)
         throws(BatchRejection)
     {

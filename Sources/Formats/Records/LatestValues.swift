@@ -3,24 +3,26 @@ package import Model
 
 /// The offsets of the values that compaction must retain in a log: the latest committed value of each key.
 ///
-/// Compaction removes a committed value only if a later committed record has the same key. The comparisons of compacted
-/// logs use this type to decide whether compaction explains a value that one log has and another log lacks
-/// (docs/design/storage.md). The caller adds the records of one log in offset order.
+/// Compaction removes a committed value only if a later committed record has the same key. When one log has a value
+/// that another log lacks, a comparison of the two logs uses this type to decide whether compaction explains the
+/// difference (docs/design/storage.md). The caller adds the records of one log in offset order.
 ///
-/// The type keeps a 64-bit hash of each key. A hash collision can hide a value, but cannot add a replaced value.
+/// The type keeps a 64-bit hash of each key. After a hash collision, the latest value of a key can be missing, but a
+/// replaced value is never reported as the latest value.
 package struct LatestValues: Sendable {
-    /// The latest record with one key in an open transaction.
+    /// The latest record that an open transaction has written for a key.
     private struct UncommittedRecord {
         let offset: Offset
-        /// False if the record only replaces the earlier values of its key.
+        /// True if the record's offset is stored when its transaction commits. If false, as for a tombstone, the commit
+        /// only removes the stored offset of the key's earlier value.
         let isTrackedValue: Bool
     }
 
     private let keyHashes: ClosedRange<UInt64>
-    /// The offset of each tracked value that is committed, by the hash of its key.
+    /// The offset of the latest committed value of each tracked key, by the hash of the key.
     private var committed: [UInt64: Offset] = [:]
-    /// The records of each producer's open transaction, by the hash of their key. Each of these records is later than
-    /// the entry for its key in `committed`.
+    /// The records of each producer's open transaction, by the hash of their key. Each of these records has a higher
+    /// offset than the value that `committed` holds for the same key.
     private var uncommitted: [ProducerID: [UInt64: UncommittedRecord]] = [:]
 
     /// Creates an instance without values.
@@ -33,25 +35,26 @@ package struct LatestValues: Sendable {
 
     package var isEmpty: Bool { count == 0 }
 
-    /// The lowest offset of a tracked value that compaction cannot have removed, or nil if there is no such value. A
-    /// value does not count while an open transaction has a later record with its key, because that transaction may
-    /// have committed beyond the records that were added.
+    /// The lowest offset among the stored values that compaction cannot have removed, or nil if there is no such value.
+    /// A value is excluded while an open transaction has a later record with the same key, because that transaction may
+    /// have committed in a part of the log that has not been added yet.
     package var firstRetainedOffset: Offset? {
         committed.lazy.filter { !hasUncommittedRecord(with: $0.key) }.map(\.value).min()
     }
 
-    /// Returns the offsets of the latest committed values that are not the latest values of their keys in `other`.
+    /// Returns the offsets of this log's latest committed values, except where `other` has the same offset for the same
+    /// key.
     package func offsets(missingFrom other: LatestValues) -> [Offset] {
         committed.compactMap { hash, offset in other.committed[hash] == offset ? nil : offset }
     }
 
-    /// Adds the next data record. When the record is committed, it replaces the earlier values of its key.
+    /// Adds the next data record of the log. Once the record is committed, it replaces the earlier values of its key.
     ///
     /// - Parameters:
     ///   - record: The record. A record without a key is ignored.
     ///   - producer: The producer whose transaction contains the record, or nil if the record is already committed.
-    ///   - isTracked: True to keep the record's offset until a later record replaces it. A tombstone is never tracked,
-    ///     because each log removes its tombstones at a different time.
+    ///   - isTracked: True to store the record's offset until a later record with the same key replaces it. The offset
+    ///     of a tombstone is never stored, because each log removes its tombstones at a different time.
     package mutating func add(
         _ record: Record, inTransactionOf producer: ProducerID?, isTracked: Bool
     ) {
@@ -78,7 +81,8 @@ package struct LatestValues: Sendable {
 
     private mutating func commit(_ record: UncommittedRecord, with hash: UInt64) {
         committed[hash] = record.isTrackedValue ? record.offset : nil
-        // Compaction orders the records of a key by their offsets, not by the offsets of their commit markers.
+        // Forget the uncommitted records of this key that have lower offsets. This record replaces them even if their
+        // transactions commit later, because compaction orders the records of a key by offset, not by commit order.
         let replacedProducers = uncommitted.compactMap { producer, records in
             records[hash].flatMap { $0.offset < record.offset ? producer : nil }
         }

@@ -1,7 +1,7 @@
 internal import Bytes
 
-/// A pool that reuses the buffers of large response bodies (docs/design/tiered-storage.md). The allocator maps each
-/// buffer of 4 MiB or more from the kernel.
+/// A pool that reuses the buffers of large response bodies (docs/design/tiered-storage.md). Without the pool, the
+/// allocator would request a new memory mapping from the kernel for each buffer of 4 MiB or more.
 struct ResponseBufferPool {
     static let shared = ResponseBufferPool()
 

@@ -32,7 +32,8 @@ internal import Ports
     private let handle: OpaquePointer
     private let daemon: HTTPDaemon
     private let countedDescriptor = CountedDescriptor()
-    /// The credentials that the TLS session refers to, or nil if the session uses the library's own credentials.
+    /// The renewed key and certificates that this connection's TLS session uses, or nil if the session uses the
+    /// credentials with which libmicrohttpd was started.
     var credentials: RenewedCredentials?
     private var state = State.readingHead
     private var target = ""

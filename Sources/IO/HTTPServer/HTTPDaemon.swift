@@ -18,7 +18,7 @@ internal import Telemetry
     var bufferedBytes = 0
     /// The open connections. The library holds unretained pointers to them.
     var connections: [ObjectIdentifier: HTTPConnection] = [:]
-    /// Receives the result of each attempt to load a replaced key store or trust store.
+    /// The logger for the result of each attempt to reload a changed key store or trust store.
     var log: Log?
     private var storeWatch: (any TLSContext)?
     private var renewedCredentials: RenewedCredentials?

@@ -2,8 +2,9 @@ internal import CMicroHTTP
 internal import Networking
 internal import Ports
 
-/// A key and certificates that were renewed after the server had started. libmicrohttpd cannot replace its own
-/// credentials, so the server gives these credentials to each new connection, which keeps them until it closes.
+/// A key and certificates that were renewed after the server had started. libmicrohttpd cannot replace the credentials
+/// with which it was started, so the server sets the renewed credentials on each new connection. A connection keeps its
+/// credentials until it closes.
 @safe final class RenewedCredentials {
     // SAFETY: The pointer is valid from `init` to `deinit`.
     private let handle: OpaquePointer

@@ -25,8 +25,8 @@ final class BoundSocket: Sendable {
         let bind = {
             unsafe address.withPointer { unsafe Glibc.bind(raw, $0, $1) == 0 ? 0 : errno }
         }
-        // Sockets with SO_REUSEADDR can share a port until one of them listens. A socket that listens later therefore
-        // tries to bind without that option first, so that it keeps the port to itself.
+        // Sockets with SO_REUSEADDR can share a port until one of them listens. If this socket does not listen at once,
+        // first try to bind without that option, so that no other socket can take the port in the meantime.
         let isExclusive = options.listenMode == .deferred && bind() == 0
         if !isExclusive {
             // Let a restarted node bind its port immediately, while old connections are still in TIME_WAIT.
@@ -40,7 +40,7 @@ final class BoundSocket: Sendable {
 
     /// Starts to listen. Fails with EADDRINUSE if another socket has started to listen on the port since `init`.
     func listen(backlog: Int) throws(Errno) {
-        // Connections inherit this option, and block the port during TIME_WAIT if they lack it.
+        // Accepted connections inherit SO_REUSEADDR. Without that option, they would block the port during TIME_WAIT.
         try descriptor.set(SOL_SOCKET, SO_REUSEADDR, 1)
         guard Glibc.listen(raw, Int32(clamping: backlog)) == 0 else { throw Errno(errno) }
     }

@@ -71,7 +71,8 @@ final class OpenSSLContext: TLSContext {
         }
     }
 
-    /// Reads the files, and loads them if they were renewed. Blocks on disk I/O.
+    /// Reads the key store and the trust store, and loads them into this context if their contents have changed. Blocks
+    /// on disk I/O.
     func loadRenewedStores() {
         guard let (settings, report) = watch.withLock({ $0.map { ($0.settings, $0.report) } })
         else { return }
@@ -81,11 +82,11 @@ final class OpenSSLContext: TLSContext {
                 of: KeyStoreSource.read(settings.keyStore), KeyStoreSource.read(settings.trustStore)
             )
         } catch {
-            // If the files stay unreadable, the load reports the error.
+            // Ignore the error here. If the files stay unreadable, the call of `load` below reports the error.
             hash = nil
         }
         guard watch.withLock({ $0?.renewal.filesRead(contentHash: hash) }) == true else { return }
-        // The pool orders this reload with the reloads that change the settings.
+        // Run the reload on `pool`, which serializes it with the reloads that change the TLS settings.
         pool.run { [self] in
             let wanted = watch.withLock { $0?.settings } ?? settings
             let result = load(wanted, validateOnly: false)

@@ -4,7 +4,8 @@ internal import Ports
 /// The state with which one TLS context watches its key store and trust store.
 struct TLSStoreWatch: Sendable {
     var renewal: RenewalWatch
-    /// The latest settings that the context should use, even if the context has rejected their files.
+    /// The TLS settings that were last requested for the context, even if the context has rejected their key store or
+    /// trust store.
     private(set) var settings: TLSSettings
     let report: @Sendable (TLSReloadResult) -> Void
 

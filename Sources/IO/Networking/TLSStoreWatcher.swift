@@ -24,9 +24,10 @@ final class TLSStoreWatcher: Sendable {
         }
     }
 
-    /// Reads the files of `settings`. If the files are invalid, returns the stores that a watched client or HTTP server
-    /// with the same settings still uses. That context reports the invalid files. A running process can therefore
-    /// create further clients, for example for a Connect task, until the files are corrected.
+    /// Reads the key store and the trust store of `settings`. If the files are invalid, returns the stores that another
+    /// watched TLS context (a client or an HTTP server) with the same settings still uses. That other context reports
+    /// the invalid files. A running process can therefore still create clients, for example for a Connect task, while
+    /// the files are invalid.
     func latestValidSnapshot(of settings: TLSSettings) throws(TLSError) -> TLSConfigSnapshot {
         do { return try TLSConfigSnapshot(settings) } catch {
             let inUse = entries.withLock { $0 }.compactMap { $0.context?.loaded }

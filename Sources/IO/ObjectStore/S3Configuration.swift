@@ -27,8 +27,8 @@ package struct S3Configuration: Sendable {
     package var acl = ""
     /// The storage class of new objects, or empty for the bucket's default.
     var storageClass = ""
-    /// Whether the store verifies uploads with a CRC-32C instead of the SHA-256 in the signature
-    /// (docs/design/tiered-storage.md).
+    /// True if the client sends a CRC-32C with each upload for S3 to verify. Otherwise S3 verifies the upload with the
+    /// SHA-256 hash in the request's signature (docs/design/tiered-storage.md).
     var sendsCRC32C = false
 
     package init(bucket: String, region: String) {

@@ -151,7 +151,8 @@ public final class ThreadedObjectStore: ObjectStorage {
         }
     }
 
-    /// True if the store has confirmed the checksum of every upload that has succeeded. A directory confirms nothing.
+    /// True if the store has confirmed the checksum of every upload that has succeeded. The value is false for a store
+    /// that is backed by a local directory.
     public var verifiesUploads: Bool { backend.verifiesUploads }
 
     /// Resizes the reader thread pool and the upload thread pool. Requests in progress are not interrupted.

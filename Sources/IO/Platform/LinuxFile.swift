@@ -24,9 +24,11 @@ public final class LinuxFile: PageCachedFile {
     /// Whether the file tracks which byte ranges were read from disk and have not been verified yet.
     private let isWatched = Atomic<Bool>(false)
     private let unchecked = Mutex(UnverifiedRanges())
-    /// The unverified bytes that were in the file before this process opened it. They are not evicted at `close`.
+    /// The byte ranges that were in the file before this process opened it, and that have not been verified yet.
+    /// `close` does not evict these ranges from the page cache.
     private let inherited = Mutex(UnverifiedRanges())
-    /// Whether `unchecked` or `inherited` has a range. It lets the zero-copy send path skip the locks.
+    /// True if `unchecked` or `inherited` contains a byte range. While this flag is false, the zero-copy send path need
+    /// not take the locks of these two properties.
     private let hasUnchecked = Atomic<Bool>(false)
     /// The error of the first failed sync. The lock is held during a sync, so that no concurrent sync misses the error.
     private let syncFailure = Mutex<FileError?>(nil)

@@ -12,7 +12,7 @@ internal import Synchronization
 ///
 /// Threads start on demand. After the flusher is deallocated, they finish the pending requests and exit.
 public final class LinuxFlusher: Flusher {
-    /// The reporter of the fsyncs that one running batch completes.
+    /// A handle that reports each completed fsync of a running `SyncBatch` to the flusher's queue.
     struct Progress: Sendable {
         /// The reporter for the blocking task that runs on the current thread, or nil if no such task runs.
         @TaskLocal static var ofCurrentTask: Progress?

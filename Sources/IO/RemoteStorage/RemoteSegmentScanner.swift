@@ -23,9 +23,9 @@ struct RemoteSegmentScanner: Sendable {
     private var nextOffset: Offset
     /// The position of the first batch that has not been checked completely.
     private var batchStart = 0
-    /// The bytes of that batch's header, while the header is incomplete.
+    /// The header bytes received so far of the batch at `batchStart`, while that header is incomplete.
     private var headerPieces: [SharedBytes] = []
-    /// The header of that batch, and the checksum of its bytes so far.
+    /// The header of the batch at `batchStart`, and the checksum of that batch's bytes that have been received so far.
     private var current: (header: RecordBatchHeader, checksum: UInt32)?
     /// The number of bytes that `scan` has received.
     private(set) var position = 0

@@ -17,8 +17,8 @@ public struct LocatedSegment: Sendable {
 /// Two segments that have different records at the same offset and leader epoch, because two clusters have continued
 /// the same log (docs/design/tiered-storage.md).
 public struct SegmentConflict: Sendable, CustomStringConvertible {
-    /// The IDs of the segments that must not be indexed. If neither segment is indexed yet, nothing shows which segment
-    /// belongs to the log, and the list has both IDs.
+    /// The IDs of the segments that must not be added to the remote log metadata. If neither segment is in that
+    /// metadata yet, it is unknown which segment belongs to the log, and the list has both IDs.
     public let rejected: [UUID]
     public let offset: Offset
     /// A sentence that names both objects.
@@ -37,8 +37,9 @@ extension RemoteStorageManager {
         let offset: Offset
     }
 
-    /// Finds the segments in `unindexed` that conflict with each other or with a segment in `indexed`. All segments
-    /// must belong to the same partition. This method sends requests only for segments that overlap.
+    /// Finds the segments in `unindexed` that conflict with each other or with a segment in `indexed`. An *indexed*
+    /// segment is already in the remote log metadata. All segments must belong to the same partition. This method sends
+    /// requests only for segments that overlap.
     public func findConflicts(
         of unindexed: [LocatedSegment], with indexed: [LocatedSegment],
         completion: @escaping Completion<[SegmentConflict]>
@@ -61,13 +62,14 @@ extension RemoteStorageManager {
                         isOtherIndexed: isFirstIndexed || isSecondIndexed, offset: offset))
             }
         }
-        // The comparisons with indexed segments run first. A segment that conflicts with an indexed segment is foreign,
-        // and must not cause the rejection of another unindexed segment.
+        // Compare with the indexed segments (which are in the remote log metadata) first. A segment that conflicts with
+        // an indexed segment belongs to another log, and must not cause the rejection of another unindexed segment.
         let ordered = overlaps.filter(\.isOtherIndexed) + overlaps.filter { !$0.isOtherIndexed }
         compare(ordered[...], foreign: [], after: [], completion: completion)
     }
 
-    /// - Parameter foreign: The IDs of the segments that conflict with an indexed segment.
+    /// - Parameter foreign: The IDs of the segments that conflict with a segment in the remote log metadata. The
+    ///   remaining comparisons skip these segments.
     private func compare(
         _ overlaps: ArraySlice<Overlap>, foreign: Set<UUID>, after earlier: [SegmentConflict],
         completion: @escaping Completion<[SegmentConflict]>

@@ -4,10 +4,12 @@ internal import Ports
 internal import Records
 public import RemoteLogMetadata
 
-/// The metadata of a listed segment, with an end offset that does not rely on the manifest alone.
+/// The metadata of a segment that was found in the bucket's listing. The end offset has been checked against the next
+/// segment or the last batch, and does not rely on the segment's manifest alone.
 public struct DescribedSegment: Sendable {
     public let metadata: RemoteSegmentMetadata
-    /// The damage that the check of the end offset has found, or nil. The segment can be indexed nevertheless.
+    /// The damage that the check of the end offset has found, or nil. A damaged segment can still be added to the
+    /// remote log metadata.
     public let damage: RemoteStorageError?
 }
 
@@ -39,7 +41,8 @@ extension RemoteStorageManager {
                 switch result.map(\.header.lastOffset) {
                 case .success(let last):
                     completion(.success(describe(stated, named: segment.name, endingAt: last)))
-                // The check needs the encryption key. Every read of the segment reports the missing key.
+                // Without the encryption key, the end offset cannot be checked, so accept the manifest's value. Every
+                // later read of the segment reports the missing key.
                 case .failure(.encryption):
                     completion(.success(DescribedSegment(metadata: stated, damage: nil)))
                 case .failure(let error) where error.isDamage:

@@ -53,7 +53,8 @@ extension RemoteStorageManager {
         }
     }
 
-    /// Verifies the indexes that a log needs to continue after a segment. This method downloads no records.
+    /// Verifies a remote segment's transaction index, producer snapshot and leader epochs. A local log needs these
+    /// files in order to start at the end of that segment. This method downloads no records.
     public func verifyEndState(
         of segment: RemoteSegmentMetadata, at objects: RemoteSegment,
         completion: @escaping Completion<Void>
@@ -137,7 +138,8 @@ extension RemoteStorageManager {
         }
         // The scan continues after a difference, because a later batch can show that the object is corrupt.
         guard !scanner.isFinished else { return completion(.success(comparison.firstDifference)) }
-        // Each request reads whole chunks, so that no chunk is downloaded twice.
+        // A compressed or encrypted segment is stored in chunks. Request whole chunks, so that no chunk is downloaded
+        // twice.
         let unit = manifest.isTransformed ? manifest.chunkSize : 1
         let range = scanner.position..<scanner.position + max(Self.scanBytes / unit, 1) * unit
         readRange(range, of: manifest) { [self] result in

@@ -17,7 +17,7 @@ package struct YAMLParser {
     /// The node of each anchor, with its expanded size and the number of levels below it.
     private var anchors: [String: (node: YAMLNode, bytes: Int, height: Int)] = [:]
     private var expandedBytes = 0
-    /// The greatest depth within the node that is being built.
+    /// The greatest nesting depth reached so far inside the node that is being built.
     private var deepest = 0
 
     /// Returns the documents of a UTF-8 file. An empty document is a null node.
@@ -98,7 +98,8 @@ package struct YAMLParser {
         return YAMLNode(value: target.node.value, line: alias.line)
     }
 
-    /// Counts a node towards the limits, and starts the measurement of its depth.
+    /// Counts a new node towards the limits on the expanded size and the nesting depth, and throws if a limit is
+    /// exceeded. Also resets `deepest` to the node's depth.
     private mutating func admit(bytes: Int, depth: Int, line: Int) throws(YAMLError) {
         expandedBytes += bytes
         deepest = depth

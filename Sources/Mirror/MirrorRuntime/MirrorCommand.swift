@@ -18,8 +18,8 @@ final class MirrorCommand {
     typealias SourceFactory = (ClusterMirrorDefinition, Identifier) throws(MirrorError) ->
         MirrorSource
 
-    /// The backoff before a retry. The controller rejects a change if a failover cut was stored after the change was
-    /// derived, and the command then derives the change again.
+    /// The backoff before the command retries a metadata change. The controller rejects the change if the mirror has
+    /// stored a new failover cut since the change was computed. The command then computes the change again.
     private static let conflictBackoff = Duration.milliseconds(20)
     private static let conflictTimeout = Duration.seconds(10)
     /// The time for which a failover waits for the progress reports of all leaders, and the pause between two queries.
@@ -357,7 +357,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Rejects the command if a selected topic has not failed over, or has since received records in the source.
+    /// Verifies the result of a planned failover (`--switch`). Rejects the command if a selected topic has not failed
+    /// over, or if the source cluster has accepted records for such a topic since the failover.
     private func verifySwitch() throws(MirrorError) {
         let planner = try planner()
         let topics = try planner.topics(selectedBy: command)
@@ -415,7 +416,8 @@ final class MirrorCommand {
         of topics: [MirroredTopic], with client: SourceCluster, in topology: ClusterTopology
     ) {
         let sourceTopics = SourceTopic.all(in: topology)
-        // A partition that the source cluster has added since the last failover cut must be empty.
+        // Expect each source partition to end at its last failover cut. A partition that the source cluster has added
+        // since that cut must be empty.
         let expected = topics.flatMap { topic in
             let cuts = topic.state.partitions
             return (0..<max(cuts.count, sourceTopics[topic.name]?.partitionCount ?? 0)).map {

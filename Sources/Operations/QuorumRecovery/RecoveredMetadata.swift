@@ -24,7 +24,8 @@ package struct RecoveredMetadata {
     /// The snapshot's ID, which is beyond the log of every former voter and observer.
     package let snapshotID: OffsetAndEpoch
     package private(set) var records: [MetadataRecord] = []
-    /// The partitions in which every replica that is known to have all acknowledged records is on a lost broker.
+    /// The partitions whose ISR members and eligible leader replicas are all on lost brokers. No surviving replica of
+    /// such a partition is known to have all acknowledged records.
     package private(set) var unavailablePartitions: [TopicPartition] = []
 
     /// Derives the records of the recovered snapshot from the surviving node's metadata image.
@@ -58,9 +59,9 @@ package struct RecoveredMetadata {
                 records.append(.registerBroker(broker))
             case .partition(let partition):
                 var recovered = try recover(partition, in: image, lostBrokers)
-                // The last known leader is elected if all eligible replicas have lost their logs. A former voter may
-                // have lost its disk, so the node on which the quorum is recovered replaces a former voter as the last
-                // known leader.
+                // If all eligible replicas have lost their logs, the controller elects the last known leader. If that
+                // leader was a voter of the lost quorum, it may have lost its disk. Make the surviving node the last
+                // known leader instead.
                 if let last = recovered.lastKnownElr?.first, formerVoters.contains(BrokerID(last)),
                     partition.replicas.contains(survivor.rawValue), !lostBrokers.contains(survivor),
                     recovered.eligibleLeaderReplicas?.contains(last) == true,
@@ -111,9 +112,9 @@ package struct RecoveredMetadata {
         let surviving = complete.filter { !lostBrokers.contains(BrokerID($0)) }
         let lastLeader = stored.leader >= 0 ? stored.leader : stored.lastKnownElr?.first
         let isLastLeaderLost = lastLeader.map { lostBrokers.contains(BrokerID($0)) } ?? true
-        // A single remaining replica is the only copy, so it becomes the leader even if it had left the ISR. The
-        // metadata record that removed the replica from the ISR may be uncommitted, for example after the controlled
-        // shutdown of the surviving node.
+        // If only one replica survives, that replica becomes the leader even if it had left the ISR. The metadata
+        // record that removed the replica from the ISR may be uncommitted, for example after the controlled shutdown of
+        // the surviving node.
         var onlyCopy: Int32?
         if surviving.isEmpty, isLastLeaderLost, let topic = image.topic(TopicID(stored.topicID)) {
             unavailablePartitions.append(TopicPartition(topic.name, stored.partitionID))

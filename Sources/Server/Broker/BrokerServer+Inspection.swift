@@ -226,8 +226,8 @@ extension BrokerServer {
         }
     }
 
-    /// Returns the cases of log recovery that occurred when the logs of `loop` were opened. Call this method only on
-    /// `loop`.
+    /// Returns the `RecoveryBranch` cases that log recovery went through when it opened the logs of the shard on
+    /// `loop`. Call this method only on `loop`.
     public func recoveryBranches(on loop: any EventLoop) -> Set<RecoveryBranch> {
         guard let shard = shards.first(where: { $0.loop === loop }) else { return [] }
         return Set(

@@ -214,7 +214,8 @@ final class SocketServer: ListenerManager {
             acceptor.take().connectionManager.expectsBrokers(on: context)
         }
         options.connectionRejected = {
-            // The listener closes the socket without reading the peer's address.
+            // The peer is reported as "unknown", because the listener closes the socket without reading the peer's
+            // address.
             acceptor.take().connectionManager.recordRejection(
                 .descriptors, of: "unknown", by: context)
         }

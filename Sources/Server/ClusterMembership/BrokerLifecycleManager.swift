@@ -70,8 +70,8 @@ package final class BrokerLifecycleManager {
     /// Called after each failed registration attempt while another process uses this broker's ID. The argument is true
     /// if the active controller has responded.
     var duplicateRejected: ((_ hasReachedController: Bool) -> Void)?
-    /// Called to make the owner check at once whether the storage is stalled, and report the result to
-    /// `storageChecked`.
+    /// Called when this manager needs an immediate check of whether the storage is stalled. The callback must run the
+    /// check and pass the result to `storageChecked`.
     var storageCheckRequested: (() -> Void)?
     /// Called with the reason when the broker cannot join the cluster.
     var failed: ((String) -> Void)?

@@ -115,8 +115,9 @@ final class ConnectivityMonitor {
 }
 
 extension PeerError {
-    /// True if the request did not arrive at the expected broker. A failed TLS handshake or login does not count,
-    /// because the only broker of a cluster needs no trust store and no credentials for itself.
+    /// True if the error shows that the request did not arrive at the expected broker. A failed TLS handshake or login
+    /// does not count. In a single-broker cluster, the broker may have no trust store and no credentials with which to
+    /// connect to itself.
     fileprivate var indicatesWrongAddress: Bool {
         switch self {
         case .disconnected(.failed(let error)): ![.insecure, .reset].contains(error.kind)

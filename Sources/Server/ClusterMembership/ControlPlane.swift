@@ -369,8 +369,8 @@ package final class ControlPlane {
         abortIfNoController(since: loop.now, finish)
     }
 
-    /// Lets the followers of this broker's leaders catch up before a controlled shutdown. Calls `completion` when every
-    /// shard is ready to transfer its leaderships.
+    /// Before a controlled shutdown, lets the followers catch up in all partitions that this broker leads. Calls
+    /// `completion` when every shard is ready to transfer the leadership of its partitions.
     private func letFollowersCatchUp(then completion: @escaping () -> Void) {
         var missing = shards.count
         let shardDone = {

@@ -32,8 +32,8 @@ package protocol MetadataListener: AnyObject, SendableMetatype {
     func isolationChanged(to status: LeaderIsolationDetector.Status)
     /// Reports that the leadership of `topics` has moved away from an unresponsive broker.
     func refreshClients(of topics: Set<TopicID>, movedFrom leader: BrokerID, at time: Instant)
-    /// Lets the followers of this shard's leaders catch up before a controlled shutdown. Calls `done` when the
-    /// followers have caught up, or after a short timeout.
+    /// Before a controlled shutdown, lets the followers catch up in all partitions that this shard leads. Calls `done`
+    /// when the followers have caught up, or after a short timeout.
     func beginHandover(_ done: @escaping () -> Void)
 
     /// The last known active controller.

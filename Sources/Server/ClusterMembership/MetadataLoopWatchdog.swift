@@ -11,8 +11,8 @@ final class MetadataLoopWatchdog {
     private static let tickInterval = Duration.seconds(1)
     /// The initial number of one-second ticks without a response after which the metadata loop counts as hung.
     static let initialTickLimit = 60
-    /// The maximum number of ticks without a response before the metadata loop counts as hung. The limit doubles after
-    /// each hang up to this maximum, so that slow work is not abandoned and repeated forever.
+    /// The upper bound for the number of timer ticks without a response after which the metadata loop counts as hung.
+    /// That number doubles after each hang, so that slow work is not abandoned and repeated forever.
     private static let tickLimitMax = 600
 
     private let loop: any EventLoop

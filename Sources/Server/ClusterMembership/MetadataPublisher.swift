@@ -70,10 +70,11 @@ package final class MetadataPublisher {
     private var hasACLChanges = true
     /// True if replayed SCRAM credential changes have not been published to the shards yet.
     private var hasNewCredentials = true
-    /// The end of the metadata log at startup. Until replay reaches it, the SCRAM credentials that the shards
-    /// loaded at startup are newer than the replayed ones.
+    /// The end offset and epoch of the local metadata log at startup. The shards load the SCRAM credentials at startup.
+    /// Until the replay of the log reaches this offset, these credentials are newer than the replayed credentials.
     var storedEnd = OffsetAndEpoch(offset: .zero, epoch: .zero)
-    /// True once replay has reached `storedEnd`, or a later term that has replaced the end of the stored log.
+    /// True once the replay of the metadata log has reached `storedEnd`. Also true once the replay has reached a record
+    /// of a later term, because a newer leader has then overwritten the end of the stored log.
     private(set) var hasReplayedStoredLog = false
     /// True once the quorum has delivered committed metadata records. Until then, the metadata loaded from disk may
     /// lack recent ACLs.
@@ -228,8 +229,8 @@ package final class MetadataPublisher {
     }
 
     /// Stores in the `SetAsideRegistry` whether deletions on this broker are suspended after a quorum recovery
-    /// (`DeletionHold`), and logs any change. Call this method before the shards apply `image`, because applying it can
-    /// set records aside.
+    /// (`DeletionHold`), and logs any change. Call this method before the shards apply `image`, because applying the
+    /// image can move records out of the logs into the set-aside store.
     private func publishDeletionHold(of image: MetadataImage) {
         let wasHeld = node.setAside.isDeletionHeld == true
         let isHeld = image.deletionHold.covers(node.configuration.nodeID)

@@ -7,8 +7,9 @@ internal import Telemetry
 internal import Wire
 
 extension GroupCoordinator {
-    /// Logs the group that has waited longest for this coordinator, if the wait counts as a failure (decision 0518).
-    /// The manager calls this method once a second.
+    /// Logs a warning about the group whose members have waited longest for their assignment from this coordinator, if
+    /// the wait has reached `FailureEvents.stallTime` (decision 0518). `CoordinatorManager` calls this method once a
+    /// second.
     func checkWaitingGroups() {
         let now = context.loop.now
         let waits = stateMachine.coordinatorWaits(now: now, time: context.loop.wallTime)
@@ -25,7 +26,7 @@ extension GroupCoordinator {
             case .share: .shareGroupHeartbeat
             case .streams: .streamsGroupHeartbeat
             }
-        // The cause omits the name of the group, which not every user may describe.
+        // The text of `cause` omits the group's name, because not every user has the DESCRIBE permission on the group.
         context.node.log.write(
             .warn, "requestStalled", peer: "\(api)",
             [

@@ -15,7 +15,7 @@ internal import WireMessages
 extension MirrorManager {
     private static let queryTimeout = Duration.seconds(5)
 
-    /// Sends a change to the active controller. `completion` runs on this shard's loop.
+    /// Sends a change of a cluster mirror to the active controller. `completion` runs on this shard's event loop.
     package func submit(
         _ change: ClusterMirrorChange, completion: @escaping (ClusterMirrorChangeResult) -> Void
     ) {
@@ -87,7 +87,8 @@ extension MirrorManager {
         }
     }
 
-    /// Combines the reports of all shards of this broker. `completion` runs on this shard's loop.
+    /// Collects the cluster mirror reports of all shards of this broker, and combines them into one report.
+    /// `completion` runs on this shard's event loop.
     package func reportOfBroker(
         for query: ClusterMirrorQuery, completion: @escaping (ClusterMirrorReport) -> Void
     ) {

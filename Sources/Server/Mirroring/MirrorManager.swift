@@ -13,7 +13,7 @@ internal import LogStorage
 package protocol ClusterMirrorService: AnyObject {
     /// Called after a mirror, a broker or the leader of a mirrored partition has changed.
     func stateChanged()
-    /// Executes a command that has been authorized. `completion` runs on the shard's loop.
+    /// Executes a cluster mirror command that has already been authorized. `completion` runs on the shard's event loop.
     func execute(
         _ command: ClusterMirrorCommand, completion: @escaping (ClusterMirrorResult) -> Void)
     /// Adds the progress of the partitions that this shard copies, and the problems of the mirror's coordinator, to the
@@ -39,8 +39,8 @@ public struct ClusterMirrorBackend: Sendable {
 /// The component that applies the state of cluster mirrors to the replicas and group coordinators of one shard
 /// (decision 0380).
 ///
-/// Each step follows from the metadata image and the logs alone, so a periodic pass repeats the steps until they have
-/// succeeded. No pass runs while the cluster has no mirrored topic.
+/// The manager derives the remaining work only from the metadata image and the logs. It can therefore repeat that work
+/// in a periodic pass until the work has succeeded. No pass runs while the cluster has no mirrored topic.
 package final class MirrorManager {
     private static let idleInterval = Duration.seconds(1)
     /// The interval at which the mirrors' state is applied to the replicas while a topic fails over or fails back.
@@ -53,7 +53,8 @@ package final class MirrorManager {
     package var backend: ClusterMirrorBackend?
     let offsetWriter: MirroredOffsetWriter
     let channels: BrokerChannels
-    /// The service, which is created when the first mirror or command needs it.
+    /// The part of cluster mirroring that connects to the source clusters. It is created when a mirror or a command
+    /// first needs it.
     private(set) var service: (any ClusterMirrorService)?
     private var nextPass: (time: Instant, timer: TimerID)?
 
@@ -125,7 +126,8 @@ package final class MirrorManager {
         if partition.isMirrored { schedulePass() }
     }
 
-    /// Executes a command that has been authorized. `completion` runs on this shard's loop.
+    /// Executes a cluster mirror command that has already been authorized. `completion` runs on this shard's event
+    /// loop.
     package func execute(
         _ command: ClusterMirrorCommand, completion: @escaping (ClusterMirrorResult) -> Void
     ) {

@@ -44,8 +44,9 @@ final class MirroredOffsetWriter {
         if replicaManager.mirroredTopics[id] == nil { groupsWithMembers[id] = nil }
     }
 
-    /// Returns the partitions of `__consumer_offsets` or `__share_group_state` that this shard coordinates, once the
-    /// mirror's offset changes for all `topics` are committed. Until then, the result is empty.
+    /// Returns the partitions of `internalTopic` (`__consumer_offsets` or `__share_group_state`) whose coordinators run
+    /// on this shard. Returns an empty list until this writer has successfully written the offset changes for all
+    /// mirrored `topics`.
     func finishedPartitions(of internalTopic: Identifier, for topics: [TopicID]) -> [Int32] {
         let isFinished = topics.allSatisfy { id in
             passes[id].map { $0.pendingCount == 0 && $0.isSuccessful } ?? false
@@ -60,8 +61,8 @@ final class MirroredOffsetWriter {
             .flatMap { $0.stateMachine.groups(withOffsetsIn: topic) }
     }
 
-    /// Starts to write the copied group offsets of each topic for which these offsets may differ from the offsets that
-    /// are committed in this cluster.
+    /// Starts to commit the group offsets that the mirrors have copied from their source clusters. Skips a topic if its
+    /// copied offsets have already been committed in this cluster.
     func write(
         _ topics: [(id: TopicID, state: MirroredTopicState)], service: (any ClusterMirrorService)?
     ) {
@@ -117,9 +118,9 @@ final class MirroredOffsetWriter {
                 let offset = current.offset.rawValue
                 if offset == wanted.offset, current.metadata == wanted.metadata { continue }
                 // A group that already consumes the mirrored topic keeps its own offset if that offset is ahead of the
-                // copied offset and within the failover cut. After a failback, the offset must also be beyond the
-                // records that both clusters shared. A lower offset may have been committed for output that the
-                // failback has removed.
+                // copied offset, and not beyond the offset at which the failover truncates the log. After a failback,
+                // the group's offset must also be beyond the records that both clusters shared. The group may have
+                // committed a lower offset together with output records that the failback has removed.
                 let cut = state.partitions[Int(wanted.index)]
                 let isOwnProgress = offset > max(wanted.offset, cut.sharedEndOffset)
                 if hasMembers, isOwnProgress, offset <= cut.endOffset { continue }
@@ -134,13 +135,13 @@ final class MirroredOffsetWriter {
         commit(request, with: coordinator, in: pass)
     }
 
-    /// Moves each committed offset that is beyond the truncated end of a log back to that end. A group of this cluster
-    /// would otherwise skip the new records that get the removed offsets.
+    /// Lowers each committed group offset that is beyond the offset at which the mirror truncates the log, to that
+    /// truncation offset. New records reuse the truncated offsets, so the group would otherwise skip these records.
     private func lowerOffsetsBeyondCut(
         of topic: TopicImage, _ state: MirroredTopicState, in pass: Pass
     ) {
-        // During a failback, the moved offsets get the failback's start as their commit time. With the current time,
-        // `rewindDivergentOffsets` would mistake them for new commits.
+        // During a failback, the lowered offsets get the start time of the failback as their commit time. If they had
+        // the current time, `rewindDivergentOffsets` would mistake them for commits made after the failback.
         let isDivergent = state.phase == .logTruncation && state.failbackTimeMs >= 0
         let time = isDivergent ? Timestamp(state.failbackTimeMs) : nil
         moveOffsets(of: topic, state, time: time, in: pass) { _, index, current in
@@ -160,11 +161,11 @@ final class MirroredOffsetWriter {
         }
     }
 
-    /// Moves a group's offset back to the log start offset if this cluster committed the offset before a failback, and
-    /// if the source cluster has no offset for that group and partition.
+    /// Moves a group's committed offset back to the log start offset if two conditions hold: the offset was committed
+    /// in this cluster before a failback, and the source cluster has no offset for that group and partition.
     ///
-    /// Such a group made its first commit after the offsets of the earlier failover. The failback has removed (set
-    /// aside) the group's output, so the group must process its input again.
+    /// Such a group first committed an offset only after the earlier failover. The failback has removed the records
+    /// that the group has produced since then, so the group must process its input again.
     private func rewindDivergentOffsets(
         of topic: TopicImage, _ state: MirroredTopicState,
         except groups: [MirroredGroupOffsets.Group], in pass: Pass, isCopied: (Identifier) -> Bool

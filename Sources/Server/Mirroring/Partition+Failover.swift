@@ -9,14 +9,14 @@ package import Replicas
 internal import Replication
 internal import ServerCore
 
-/// The transaction markers that a leader appends in a failover, after its log has been truncated to the offset at which
-/// the failover ends the copied records.
+/// The transaction markers that a leader appends during the failover of a cluster mirror, after the failover has
+/// truncated the log.
 extension Partition {
-    /// The next marker that the failover needs, or nil if the log has all markers.
+    /// The next transaction marker that the failover must append, or nil if the log has all required markers.
     ///
-    /// The failover first ends each open transaction. If the log has a producer ID that this cluster may have assigned
-    /// to one of its own producers, a last marker resets the producer state. The batches of such a producer could
-    /// otherwise be fenced, or be mistaken for duplicates.
+    /// The failover first ends each open transaction. The log may also contain a producer ID from the source cluster
+    /// that this cluster has assigned to one of its own producers. In that case, a final marker resets the log's
+    /// producer state. Otherwise that local producer could be fenced, or its batches could be mistaken for duplicates.
     ///
     /// A cancelled failback appends no marker, because this cluster's own coordinators end the open transactions.
     var nextFailoverMarker: (producer: ProducerID, epoch: Int16, marker: EndTransactionMarker)? {
@@ -54,7 +54,8 @@ extension Partition {
     }
 }
 
-/// The properties of a leader's log from which the failover cuts and a failover are planned.
+/// The properties of a leader's log that are needed to plan the failover of a cluster mirror, including the offsets at
+/// which the failover truncates the logs.
 extension Partition {
     /// The highest producer ID in the log's producer state that a controller has assigned.
     package var highestAssignedProducerID: ProducerID {

@@ -36,8 +36,8 @@ package final class PartitionGauges {
     /// The number of gauge refreshes between log size updates, which are costly because they sum over all segments.
     private static let roundsBetweenSizes = 10
     private var round = 0
-    /// The number of gauge refreshes for which a newly elected replica may compare its log with the remote segments
-    /// before the replica counts as unusable.
+    /// A newly elected replica of a tiered topic compares its log with the remote segments before it leads. If that
+    /// comparison lasts longer than this number of gauge refreshes, the replica counts as unusable.
     private static let remoteCheckRoundsMax = 30
     /// For each partition whose log is currently unusable, the number of consecutive refreshes of the gauges during
     /// which that log has been unusable.

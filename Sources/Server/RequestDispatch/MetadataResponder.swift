@@ -7,13 +7,13 @@ internal import RequestPipeline
 internal import ServerCore
 package import WireMessages
 
-/// Sends one shard's Metadata responses, and keeps clients away from failed leaders while doing so.
+/// Sends one shard's Metadata responses, and keeps these responses from directing clients to failed leaders.
 ///
-/// - A response that would list a leader in `DisconnectedLeaders` is held until the controller has replaced that
-///   leader. A client that receives the dead leader waits for its own timer before it retries
-///   (docs/design/replication.md).
-/// - An isolated leader closes a connection that requests metadata repeatedly. Clients keep using a broker for as long
-///   as it responds, and the isolated broker does not know the new leader.
+/// - A response is delayed if it would list a leader that has closed its replication connection
+///   (`DisconnectedLeaders`), until the controller has replaced that leader. A client that is directed to a failed
+///   leader would retry only after its own timer has expired (docs/design/replication.md).
+/// - A broker that is isolated from the cluster closes a connection that requests metadata repeatedly. Clients keep
+///   using a broker for as long as it responds, but the isolated broker cannot return the new leader.
 package final class MetadataResponder {
     /// The maximum number of Metadata responses that one shard delays for a leader election. Further requests get their
     /// response immediately.

@@ -21,7 +21,8 @@ package struct ClientIdentity {
     var countsTowardsLimit = true
     /// The connection's place in the node's connection count or in a `PeerReserve`.
     var slot: ConnectionCounter.Slot?
-    /// The `TLSAcceptance.generation` with which the listener has accepted the connection. Nil without TLS.
+    /// The version of the listener's TLS settings (`TLSAcceptance.generation`) at the time when the listener accepted
+    /// the connection. Nil without TLS.
     var tlsGeneration: Int?
     /// True if the peer has sent a Fetch request with the current epoch of a registered broker.
     package var isVerifiedFollower = false

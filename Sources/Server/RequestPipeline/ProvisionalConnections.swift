@@ -5,15 +5,17 @@ internal import Ports
 internal import ServerCore
 internal import Wire
 
-/// One loop's connections to the inter-broker listener or a controller listener that exceed a limit but may come from
-/// another node.
+/// One event loop's connections that exceed a connection limit, but may come from another node. This applies only to
+/// the inter-broker listener and to the controller listeners.
 ///
-/// A connection flood must not keep a follower out, and the source address does not identify a broker. Therefore
-/// a connection over the limit stays open until its requests show what it is (docs/design/requests.md):
+/// A flood of connections must not keep a follower from connecting, and the source address does not identify a broker.
+/// A connection over the limit therefore stays open until its requests show whether the peer is a node
+/// (docs/design/requests.md):
 ///
 ///     silent ──ApiVersions with a broker's client id──► announced ──inter-broker request──► admitted
 ///
-/// Any other request, a timeout or an eviction rejects the connection. So does a full `PeerReserve`.
+/// The connection is rejected after any other request, after a timeout, when it is evicted, or if the `PeerReserve` is
+/// full.
 final class ProvisionalConnections {
     /// The upper bound on the number of provisional connections per event loop.
     static let capacityMax = 128

@@ -138,7 +138,7 @@ package final class RequestDispatcher {
             + "Send smaller requests, or raise the memory limit."
     }
 
-    /// The record of the clients that have accepted the listener's TLS settings, or nil for a plaintext listener.
+    /// Tracks whether a client has connected with the listener's current TLS settings. Nil for a plaintext listener.
     var tlsAcceptance: TLSAcceptance? { context.node.security.tlsAcceptance(of: listener.name) }
 
     func connectionClosed(_ connection: ClientConnection, _ reason: CloseReason) {

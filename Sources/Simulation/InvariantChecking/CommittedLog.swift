@@ -77,8 +77,9 @@ struct CommittedLog {
         records?.forget(from: keptEnd)
     }
 
-    /// Discards the committed records from `offset` on. Unlike with `forget`, a discarded record no longer allows
-    /// compaction to remove earlier records with the same key.
+    /// Discards the committed records from `offset` on, as if they had never been written. The checker then no longer
+    /// accepts that compaction removes an earlier record because a discarded record had the same key. After `forget`,
+    /// the checker still accepts such a removal.
     mutating func rewind(to offset: Offset) {
         forget(from: offset)
         records = records?.withoutForgottenKeys

@@ -28,8 +28,8 @@ struct CommittedRecords {
         records.removeSubrange(firstIndex(from: offset)...)
     }
 
-    /// A copy that ignores the records that `forget` has discarded. In this copy, compaction may remove a record only
-    /// if a remaining record has overwritten it.
+    /// A copy of these records in which the records that `forget` has discarded no longer count as overwriting their
+    /// keys. In this copy, compaction may remove a record only if a remaining record has overwritten it.
     var withoutForgottenKeys: CommittedRecords {
         var result = CommittedRecords()
         result.append(records)

@@ -10,11 +10,13 @@ struct HandOverInvariants {
     let violationLog: ViolationLog
 
     func check(_ disk: SimulatedDisk, of node: BrokerID, hasLostPower: Bool) {
-        // Fault injection may have damaged or removed a file after the node had completed that file.
+        // Skip a disk that ignores fsync or whose files fault injection has damaged or removed. The node may have
+        // written such a file correctly before the fault.
         guard !disks.wasCorrupted(node), disk.removalCount == 0, !disks.ignoresFsync(node) else {
             return
         }
-        // The metadata log's epoch checkpoint is synced late, so a power loss can undo its latest change.
+        // Skip this check after a power loss. The metadata log's leader epoch checkpoint is not synced immediately, so
+        // a power loss can undo the latest change of that file.
         if !hasLostPower, let problem = problemOfMetadataLog(on: disk, of: node) {
             violationLog.report(.metadataEpochsAreCheckpointed, "node \(node.rawValue): \(problem)")
         }
@@ -33,7 +35,8 @@ struct HandOverInvariants {
         let path = "\(NodeLayout.dataDirectory)/\(TopicPartition.metadata)"
         let all =
             disks.log(of: node, in: path, .visible)?.fingerprints(in: .zero..<Offset(.max)) ?? []
-        // Kafka truncates the log at the first hole that a power loss has left.
+        // Compare only the batches before the first offset gap. A power loss can leave such a gap, and Kafka truncates
+        // the log there.
         let count = zip(all, all.dropFirst()).prefix { $0.nextOffset == $1.baseOffset }.count + 1
         return problemOfEpochs(disk.bytes(of: "\(path)/leader-epoch-checkpoint"), all.prefix(count))
     }
@@ -48,7 +51,8 @@ struct HandOverInvariants {
         for name in disks.durableNames(of: node, in: path) {
             switch LogDirectoryName(name) {
             case .future:
-                // A future log may remain only if a clean shutdown has closed it, so that the move can resume.
+                // A future log (the target of a move between log directories) may remain only if a clean shutdown has
+                // closed and synced it, so that the move can resume.
                 let ends = [OnDiskLogView.ContentView.durable, .visible].map {
                     disks.log(of: node, in: "\(path)/\(name)", $0)?.fingerprints(
                         in: .zero..<Offset(.max)

@@ -55,10 +55,11 @@ public enum Invariant: String, CaseIterable, Sendable {
     case isrIsAsCommitted
     /// A record is durable on every ISR member at the moment the leader commits it.
     case committedIsDurable
-    /// A replica acknowledges a batch that it keeps in memory only if a synced segment or a live journal group has the
-    /// batch. Every acknowledged record therefore survives `kill -9`.
+    /// A replica acknowledges a batch that it keeps in memory only if the batch is also in a synced segment, or in a
+    /// journal entry that has not been released yet. Every acknowledged record therefore survives `kill -9`.
     case acknowledgedIsInAFile
-    /// A synced segment or a live journal group has every batch that a replica counts as durable.
+    /// Every batch that a replica counts as durable is in a synced segment, or in a journal entry that has not been
+    /// released yet.
     case durableIsSynced
     /// The batches that the logs of one directory keep only in memory fit into that directory's budget.
     case tailsStayWithinBudget
@@ -74,13 +75,14 @@ public enum Invariant: String, CaseIterable, Sendable {
     case replicasKeepTheirLogs
     /// A restarted replica durably sets aside the records that it had at startup before it truncates them.
     case truncatedRecordsAreSetAside
-    /// Recovery reports no loss for a log that has suffered nothing worse than crashes and power losses. A false report
-    /// would make the replica ineligible, and would hide a bug in recovery from all other invariants.
+    /// Log recovery reports no data loss for a log that has suffered only crashes and power losses. A false report
+    /// would make the replica ineligible for leadership, and would hide a bug in log recovery from all other
+    /// invariants.
     case intactLogsAreWhole
     /// A new leader has every record that was below an earlier high watermark.
     case leaderIsComplete
-    /// An unclean election never loses a record that the elected replica once had below the high watermark. For the
-    /// other elections, `leaderIsComplete` implies this rule.
+    /// An unclean election never loses a record that the elected replica once had below the high watermark. For clean
+    /// elections, the invariant `leaderIsComplete` already implies this rule.
     case electionsKeepReplicatedRecords
     /// No leader epoch starts beyond the log end offset. Truncation also removes the truncated epochs (KIP-101).
     case epochsAreOfTheLog

@@ -9,7 +9,8 @@ package struct StoredRecord {
 }
 
 /// The check that the last copy of a record survives an unclean election. The election may remove such a record from
-/// the partition, but a broker must then keep the record in its set-aside store.
+/// the partition. A broker must then still have the record in its set-aside store, where the broker keeps the records
+/// that it has removed from its logs.
 extension InvariantChecker {
     /// Returns the replicas that the controller has assigned to a partition.
     package func replicas(of topicPartition: TopicPartition) -> [BrokerID] {

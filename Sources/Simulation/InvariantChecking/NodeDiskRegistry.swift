@@ -78,7 +78,7 @@ final class NodeDiskRegistry {
     /// Returns the size in bytes that the node's disk reports.
     func totalBytes(of node: BrokerID) -> Int { Int(disks[node]?.totalBytes ?? .max) }
 
-    /// Returns the logs of one log directory that had a tail at their last observation.
+    /// Returns the logs of one log directory that kept batches in memory (a tail) when the checker last observed them.
     func logsWithTails(of node: BrokerID, in directory: String) -> [OnDiskLogView] {
         logs.filter {
             $1.tailBytes > 0 && $0.node == node && PathName.parent(of: $0.path) == directory
@@ -88,7 +88,7 @@ final class NodeDiskRegistry {
     /// Returns whether the node is blocked on its disk, in which case it does not process incoming messages.
     func isHanging(_ node: BrokerID) -> Bool { disks[node]?.isHanging ?? false }
 
-    /// Returns whether fault injection has changed or removed files on the node's disk.
+    /// Returns whether fault injection has changed the content of a file on the node's disk.
     func wasCorrupted(_ node: BrokerID) -> Bool { disks[node]?.corruptionCount ?? 0 > 0 }
 
     /// Returns a counter that changes whenever the durable directory entries on the node's disk may have changed.

@@ -7,7 +7,8 @@ internal import SimulatedIO
 /// The checker's view of the journal entries of one log directory that would survive a power loss. It is updated
 /// incrementally.
 final class OnDiskJournalView {
-    /// A batch in a live journal group, which is a group that the journal has not released yet.
+    /// A record batch in a journal entry that the journal has not released yet. The entries that the journal writes and
+    /// syncs together are called a group.
     struct Batch {
         let groupPosition: Int
         let view: RecordBatchView
@@ -36,7 +37,8 @@ final class OnDiskJournalView {
         self.directory = directory
     }
 
-    /// Returns the batches that overlap `range` and that replay would write to the log whose manifest has `head`.
+    /// Returns the journal's batches that overlap `range` and that a journal replay would write to one log. `head` is
+    /// the header of that log's manifest file, and identifies the log.
     func batches(ofLogWith head: ManifestHead, in range: Range<Offset>) -> [Batch] {
         refresh()
         let all = batches[LogKey(id: head.logID.uuid, generation: head.generation)] ?? []

@@ -8,8 +8,8 @@ internal import SimulatedIO
 /// cost of a check is proportional to what changed.
 final class OnDiskLogView {
     enum ContentView {
-        /// The content that the node's process would read, including the batches that it keeps in memory. After the
-        /// process has ended, the journal has these batches.
+        /// The content that the node's process would read, including the batches that the process keeps in memory.
+        /// After the process has ended, this view takes these batches from the journal instead.
         case visible
         /// The content that is guaranteed to survive a power loss.
         case durable
@@ -36,15 +36,16 @@ final class OnDiskLogView {
     private let path: String
     private let depth: ContentView
     private let journal: OnDiskJournalView?
-    /// A cache of the durable header of the log's manifest, with the file and the file version from which it was
-    /// decoded.
+    /// The cached header of the log's manifest file, as it would be after a power loss. `file` and `version` identify
+    /// the content from which the header was decoded.
     private var manifest: (file: DiskFile, version: Int, head: ManifestHead?)?
     private var directory: DiskDirectory?
     private var version: Int?
     private var segments: [SegmentFingerprints] = []
     /// The segments that `refresh` must parse again. Closed segments change too, for example in a journal replay.
     private var changedSegments: [SegmentFingerprints] = []
-    /// The batches that the running process kept in memory at the last observation, and the directory of their log.
+    /// The batches that the running process kept in memory when the checker last observed the log, and the directory in
+    /// which the log was at that time.
     private var tail: (directory: DiskDirectory?, batches: [OnDiskJournalView.Batch]) = (nil, [])
 
     /// Creates a view of one partition's log on a simulated disk.
@@ -74,22 +75,25 @@ final class OnDiskLogView {
         segments.last { !$0.fingerprints.isEmpty }?.fingerprints.last?.nextOffset ?? .zero
     }
 
-    /// The visible batches that follow the end of the segment files.
+    /// The batches that the node's process can read, but that are not in the segment files yet. Empty if this view
+    /// shows only the durable content.
     private var unwrittenBatches: [OnDiskJournalView.Batch] {
         depth == .visible ? overlaid(in: .zero..<Offset(.max)) : []
     }
 
-    /// The size in bytes of the tail at the last observation.
+    /// The size in bytes of the batches that the log kept in memory (its tail) when the checker last observed the log.
     private(set) var tailBytes = 0
 
-    /// Returns the size in bytes of the part of the tail that the segment's file still lacks.
+    /// Returns the size in bytes of the log's in-memory batches (its tail) that have not been written to the segment
+    /// file yet.
     func unwrittenTailBytes() -> Int {
         refresh()
         guard tail.directory != nil, tail.directory === directory else { return 0 }
         return unwrittenBatches.reduce(0) { $0 + $1.view.sizeInBytes }
     }
 
-    /// Sets the batches that the log keeps in memory, and returns their fingerprints. Each piece has whole batches.
+    /// Sets the batches that the log keeps in memory, and returns their fingerprints. Each buffer in `pieces` contains
+    /// only whole batches.
     @discardableResult
     func setTail(_ pieces: [SharedBytes]) -> [BatchFingerprint] {
         tail = (pieces.isEmpty ? nil : disk.directory(at: path), [])
@@ -139,7 +143,8 @@ final class OnDiskLogView {
         }
     }
 
-    /// Returns the batches that overlap `range` and that belong to this view although its segment files may lack them.
+    /// Returns the batches from memory or from the journal that overlap `range`. These batches are part of this view of
+    /// the log, although the segment files may lack them.
     private func overlaid(in range: Range<Offset>) -> [OnDiskJournalView.Batch] {
         guard depth == .visible else { return replayed(in: range) }
         let start = max(range.lowerBound, segments.last?.end ?? .zero)
@@ -165,7 +170,8 @@ final class OnDiskLogView {
             return []
         }
         if manifest?.file !== file || manifest?.version != file.durableVersion {
-            // Replay also continues a log whose manifest was damaged, so that manifest's last valid head still counts.
+            // If the header of the manifest file is damaged, keep using the last valid header, because a journal replay
+            // also writes to a log whose manifest is damaged.
             let lastValid = manifest?.file === file ? manifest?.head : nil
             manifest = (file, file.durableVersion, Self.head(in: file.durableContent) ?? lastValid)
         }
@@ -181,7 +187,7 @@ final class OnDiskLogView {
         do throws(DecodeError) {
             return try ManifestHead(decoding: block.payload)
         } catch {
-            // The manifest's head is invalid.
+            // The header of the manifest file is invalid.
             return nil
         }
     }

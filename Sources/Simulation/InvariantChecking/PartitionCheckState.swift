@@ -53,8 +53,8 @@ final class PartitionCheckState {
     var removedAtEpoch: [BrokerID: PartitionEpoch] = [:]
     /// For each node, the end offset of the records that were committed while the node was in the ISR.
     var replicatedEnds: [BrokerID: Offset] = [:]
-    /// For each node, the highest high watermark below which the node has durably had all records as a follower,
-    /// whether or not the node was in the ISR.
+    /// For each node, the highest high watermark that the node has reached as a follower with all earlier records
+    /// durable on its disk. The node need not have been in the ISR.
     var followedEnds: [BrokerID: Offset] = [:]
     /// The log directory in which each node's replica was last observed.
     var lastDirectories: [BrokerID: String] = [:]

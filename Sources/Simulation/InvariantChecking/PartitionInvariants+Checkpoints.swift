@@ -15,8 +15,9 @@ extension PartitionInvariants {
         if status.cleanedUpTo > before.cleanedUpTo { checkCompaction(status, incarnation, track) }
     }
 
-    /// Checks that compaction stays below the recovery point, because recovery treats offset gaps as corruption
-    /// (docs/design/storage.md). A log that was just moved has no checkpoint entry and is not checked.
+    /// Checks that compaction stays below the recovery point, because log recovery treats an offset gap above that
+    /// point as corruption (docs/design/storage.md). A log that has just moved to another log directory has no
+    /// checkpointed recovery point yet, and is not checked.
     private func checkCompaction(
         _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
         _ track: PartitionCheckState
@@ -101,8 +102,8 @@ extension PartitionInvariants {
         }
     }
 
-    /// Checks that a replica in the ISR or the ELR does not restore deleted records later, for example after a restart
-    /// or after a move to another log directory.
+    /// Checks that the records that DeleteRecords has removed do not reappear on a replica in the ISR or the ELR, for
+    /// example after a restart or after a move to another log directory.
     func checkDeletionIsKept(
         _ status: LocalReplicaStatus, on node: BrokerID, _ track: PartitionCheckState
     ) {

@@ -3,8 +3,9 @@ package import Model
 
 /// The invariants of the batches that a log keeps in memory (decision 0509).
 extension PartitionInvariants {
-    /// Adds the replica's tail to the visible view of its log, and checks that the acknowledged batches of that tail
-    /// and all durable batches would survive a power loss.
+    /// Adds the batches that the replica keeps in memory (its tail) to the checker's view of the log. Then checks that
+    /// the acknowledged batches in the tail, and all batches that the replica counts as durable, would survive a power
+    /// loss.
     func observeTail(_ status: LocalReplicaStatus, on node: BrokerID) {
         let path = "\(status.directory)/\(status.partition)"
         guard let visible = disks.log(of: node, in: path, .visible) else { return }
@@ -26,14 +27,16 @@ extension PartitionInvariants {
         checkDurableEnd(status, on: node, visible: visible, durable: durable)
     }
 
-    /// Checks that live journal groups have the durable batches that follow the synced part of the segments.
+    /// Checks the batches that the replica counts as durable although they are beyond the synced part of its segments.
+    /// Each of these batches must be in a journal entry that has not been released yet.
     private func checkDurableEnd(
         _ status: LocalReplicaStatus, on node: BrokerID, visible: OnDiskLogView,
         durable: OnDiskLogView
     ) {
         durable.refresh()
         let start = max(durable.writtenEnd, status.logStartOffset)
-        // A compaction removes batches from the visible log before it removes them from the durable log.
+        // Skip a compacted log. The batches that compaction removes disappear for readers before their removal is
+        // durable, so the two views of the log can differ.
         guard start < status.durableEnd, !status.isCompacted else { return }
         let range = start..<status.durableEnd
         guard durable.fingerprints(in: range) != visible.fingerprints(in: range) else { return }
@@ -46,13 +49,15 @@ extension PartitionInvariants {
 }
 
 extension InvariantChecker {
-    /// The largest budget for the tails of a node, and the divisor that limits a directory's budget on a small disk.
+    /// The limits for the batches that logs keep in memory (their tails). All tails of a node may use at most
+    /// `bytesMax` bytes. The tails of one log directory may use at most the disk size divided by `diskDivisor`.
     private static let tailBudget = (bytesMax: 64 << 20, diskDivisor: 64)
-    /// The disk space with which each tail counts beside its bytes.
+    /// The fixed number of bytes that the budget charges for each log that keeps batches in memory, in addition to the
+    /// size of these batches.
     private static let tailBlockSize = 4_096
 
-    /// Checks the tails of one log directory against their budget. The checker must have observed all replicas that
-    /// have changed.
+    /// Checks that the batches that the logs of one log directory keep in memory (their tails) fit into the directory's
+    /// budget. Before this call, the checker must have observed all replicas that have changed.
     package func checkTailBudget(of directory: String, on node: BrokerID) {
         let disks = partitions.disks
         let budget = min(
@@ -62,7 +67,8 @@ extension InvariantChecker {
             sizes.reduce(0) { $1 > 0 ? $0 + $1 + Self.tailBlockSize : $0 }
         }
         let logs = disks.logsWithTails(of: node, in: directory)
-        // A flush may have freed a part of a tail since its observation, so only the unwritten bytes prove a violation.
+        // A flush may have written and freed some in-memory batches since the checker observed them. Report a violation
+        // only if the batches that are still unwritten also exceed the budget.
         guard cost(logs.map(\.tailBytes)) > budget,
             case let used = cost(logs.map { $0.unwrittenTailBytes() }), used > budget
         else { return }

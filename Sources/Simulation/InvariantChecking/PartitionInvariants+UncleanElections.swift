@@ -56,8 +56,8 @@ extension PartitionInvariants {
         // A reassignment or the deletion of the topic may have removed the log that the replica had as a follower.
         let hasSameLog = !track.removedReplicas.contains(leader) && track.deletedAtEpoch == nil
         let replicatedEnd = max(inSyncEnd, hasSameLog ? track.followedEnds[leader] ?? .zero : .zero)
-        // Outside the ISR, a follower does not receive the records that the leader has already compacted. Only the
-        // records below `inSyncEnd` can therefore be compared.
+        // Compare the records only below `inSyncEnd`. Above that offset, the replica was outside the ISR, so compaction
+        // on the leader may have removed records before the replica could fetch them.
         var kept = track.committed
         kept.rewind(to: keptEnd)
         let loss =

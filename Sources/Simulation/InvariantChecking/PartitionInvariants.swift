@@ -185,7 +185,8 @@ final class PartitionInvariants {
             "\(track.name): node \(node.rawValue) reports a loss, but its disk is intact")
     }
 
-    /// Records whether a replica that has lost the end of its log leads before it has fetched these records again.
+    /// Sets `hadLeaderWithLostEnd` if a replica has lost the end of its log, and has become the leader before fetching
+    /// the lost records again.
     private func trackLostEnd(
         _ status: LocalReplicaStatus, on node: BrokerID, _ track: PartitionCheckState
     ) {
@@ -270,8 +271,8 @@ final class PartitionInvariants {
         _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
         _ track: PartitionCheckState
     ) {
-        // Read the committed records from an intact follower if possible. A leader that has lost segments can commit
-        // records before it has fetched them again.
+        // If the leader's disk was damaged, read the committed records from an intact follower if possible. A leader
+        // that has lost segments can advance the high watermark before it has fetched the lost records again.
         let intactFollower = status.inSyncReplicas.first {
             track.exempted.contains(incarnation.node) && !track.isExempt($0)
         }

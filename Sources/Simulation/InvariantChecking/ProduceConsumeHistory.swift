@@ -123,7 +123,8 @@ public final class ProduceConsumeHistory {
         acknowledgedRecords = acknowledgedRecords.filter { isKept($0.slot) }
         acknowledgedValues = acknowledgedValues.filter { isKept($0.key) }
         reads = reads.filter { isKept($0.key) }
-        // A consumer that has read lost records starts again from the beginning.
+        // If a consumer has already read some of the lost records, forget its position, because that consumer starts
+        // again from the beginning of the partition.
         if readEnd(of: topicPartition) > offset { lastRead[topicPartition] = nil }
         lastAcknowledgedOffsets[topicPartition] = acknowledgedOffsets(of: topicPartition).max()
     }

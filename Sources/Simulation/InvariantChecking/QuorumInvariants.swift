@@ -79,7 +79,8 @@ final class QuorumInvariants {
         return isNewLeader
     }
 
-    /// Continues the committed log at `offset`, the end of the snapshot of a recovered quorum.
+    /// Resets the checker's copy of the committed metadata log after a quorum recovery. The log continues at `offset`,
+    /// which is the end offset of the recovered snapshot.
     func restart(at offset: Offset) {
         (committed, committedVoters) = (CommittedLog(), nil)
         (committed.start, committed.unseenEnd) = (offset, offset)

@@ -1,7 +1,8 @@
 package import Model
 package import Replication
 
-/// One decision of a replica about whether to remove records, as its `RemovalPolicy` has made it.
+/// A replica's decision whether to remove a range of records from its log. The replica's `RemovalPolicy` has made the
+/// decision.
 package struct ObservedRemoval {
     let key: PartitionKey
     let offsets: Range<Offset>
@@ -18,8 +19,9 @@ package struct ObservedRemoval {
         self.decision = decision
     }
 
-    /// Checks the reason for this removal against the committed metadata and the committed records, which no single
-    /// broker knows. Returns a description of the contradiction, or nil if the removal is justified.
+    /// Checks the reason that the replica gives for this removal against the committed metadata and the committed
+    /// records. Only the checker has this cluster-wide view. Returns a description of the contradiction, or nil if the
+    /// removal is justified.
     fileprivate func problem(on node: BrokerID, _ track: PartitionCheckState) -> String? {
         guard decision != .refuse else { return "the evidence does not cover these offsets" }
         if let leadership = reason.leadership, !track.leaderships.contains(leadership) {
@@ -47,8 +49,9 @@ package struct ObservedRemoval {
 }
 
 extension InvariantChecker {
-    /// Checks that a replica's removal of records is justified. Call this method after the node's replicas were
-    /// observed, because a leader can commit and remove a record in one event loop iteration.
+    /// Checks that a replica's removal of records is justified. Call this method after the checker has observed the
+    /// node's replicas. A leader can commit and remove a record in one event loop iteration, and the checker must see
+    /// the commit first.
     package func observe(_ removal: ObservedRemoval, on node: BrokerID) {
         guard let track = partitions.partitionStates[removal.key],
             let problem = removal.problem(on: node, track)

@@ -33,8 +33,9 @@ package final class TieredStorageInvariants {
         /// True once any object of the segment has been deleted. A write after that deletion leaves an orphaned object,
         /// which no broker tracks.
         var wasDeleted = false
-        /// True if the segment's objects may legitimately remain in the bucket at the end of the run. The remote log
-        /// metadata may have lost this segment, or the grace period of its deletion may start in the future.
+        /// True if the segment's objects may legitimately remain in the bucket at the end of the run. That is the case
+        /// if the remote log metadata may have lost this segment. It is also the case if a broker's clock was ahead, so
+        /// that the grace period before the segment's removal may start in the future.
         var mayLeak = false
 
         var isComplete: Bool { objects.count == RemoteObjectKind.allCases.count }

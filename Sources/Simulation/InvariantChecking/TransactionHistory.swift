@@ -57,7 +57,8 @@ public final class TransactionHistory {
         }
         commitCount += 1
         guard let entry = entries[name] else { return }
-        // A coordinator accepts a commit only after the markers of the ID's earlier transactions are written.
+        // The earlier transactions of this transactional ID are now finished, because a coordinator accepts a commit
+        // only after it has written the markers of these transactions.
         if let index = unfinished[entry.transactionalID]?.firstIndex(of: name) {
             unfinished[entry.transactionalID]?.removeFirst(index)
         }

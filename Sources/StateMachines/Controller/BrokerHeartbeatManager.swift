@@ -170,7 +170,8 @@ struct BrokerHeartbeatManager: Sendable {
             .min { ($0.value.deadline, $0.key) < ($1.value.deadline, $1.key) }?.key
     }
 
-    /// Returns the deadline that an unfenced broker has missed, or nil if its session has not expired.
+    /// Returns the heartbeat deadline that an unfenced broker has missed, or nil if the broker's session has not
+    /// expired.
     func expiry(of broker: BrokerID, at now: Instant) -> Instant? {
         guard let state = heartbeatStates[broker], state.canExpire else { return nil }
         return state.missedDeadline ?? (state.deadline <= now ? state.deadline : nil)

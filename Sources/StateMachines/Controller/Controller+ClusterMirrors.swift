@@ -14,11 +14,12 @@ extension Controller {
     /// The gap between the highest mirrored producer ID and the next ID that this cluster assigns after a failover. The
     /// gap skips the IDs of the source cluster's producers whose records the mirror has not copied.
     static let failoverProducerIDMargin: Int64 = 1_000_000_000
-    /// The range of mirrored producer IDs for which a failover moves this cluster's next producer ID past the highest
-    /// mirrored ID.
+    /// If the highest mirrored producer ID is in this range, a failover raises this cluster's next producer ID above
+    /// that ID.
     ///
-    /// A client of the source cluster can choose an ID above this range. Moving past such an ID would bring this
-    /// cluster's IDs into the range that starts at `ProducerID.firstSelfAssigned`.
+    /// A client of the source cluster can choose a producer ID above this range. A failover does not skip past such an
+    /// ID, because the controller's IDs would then reach the range that starts at `ProducerID.firstSelfAssigned`, from
+    /// which the controller must never allocate.
     private static let skippedProducerIDs: Range<Int64> = 0..<1 << 61
     /// The highest leader epoch that a cluster mirror may request for a partition. The limit leaves enough epochs for
     /// later elections, so that the epoch cannot overflow.
@@ -112,8 +113,9 @@ extension Controller {
         applyConfigs(of: change, in: &draft)
         var epoch = change.minLeaderEpoch
         if state.phase != previous?.phase, [.stopping, .logTruncation].contains(state.phase) {
-            // Both phases truncate the logs, and a replica truncates its log for a mirror only when it is elected
-            // leader. Force an election by raising the leader epoch of every partition.
+            // The phases `stopping` and `logTruncation` both truncate the mirrored logs. A replica performs that
+            // truncation only when it is elected leader, so force an election by raising the leader epoch of every
+            // partition.
             let highest = draft.highestLeaderEpoch(of: id).rawValue
             epoch = max(epoch, highest + min(Self.failoverEpochMargin, Int32.max - highest))
             if state.phase == .stopping {
@@ -278,7 +280,7 @@ extension MetadataDraft {
         }
     }
 
-    /// Raises the next producer ID to at least `failoverProducerIDMargin` above `highest`.
+    /// Raises the next producer ID that this cluster assigns to at least `highest + failoverProducerIDMargin`.
     fileprivate mutating func reserveProducerIDs(upTo highest: Int64) {
         guard highest + Controller.failoverProducerIDMargin > image.nextProducerID.rawValue,
             let broker = image.allBrokers.first

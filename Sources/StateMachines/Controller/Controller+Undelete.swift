@@ -195,7 +195,8 @@ extension MetadataDraft {
         for config in layout.configs {
             append(.config(ConfigRecord(.topic, name, config.name, config.value)))
         }
-        // Only the broker knows which of its directories has a restored log. That directory may have gone offline.
+        // The controller cannot determine which log directory has the restored log, and that directory may have gone
+        // offline. Replicas on a broker with several directories are therefore created with an unassigned directory.
         let withSeveralDirectories = Set(
             layout.brokers.filter { $0.directories.count > 1 }.map { BrokerID($0.brokerID) })
         for (index, (previous, election)) in zip(layout.partitions, elections).enumerated() {

@@ -69,7 +69,8 @@ public enum JournalGroup {
         return (1...sizeMax - headerSize).contains(count) ? count : nil
     }
 
-    /// Returns the entries of a group, or nil if the group is torn, corrupt or from another process.
+    /// Decodes the entries of a journal group. Returns nil if the group is torn or corrupt, or if an earlier broker
+    /// process wrote the group with another salt.
     ///
     /// - Parameter group: The bytes of the group without the checksums of its sectors.
     static func entries(of group: SharedBytes, salt: UInt32) -> [JournalEntry]? {

@@ -1,27 +1,31 @@
 public import Bytes
 
-/// The contents of the journal's header, which describes the ring buffer that follows it in the file.
+/// The contents of the journal file's header. The header describes the ring buffer, which follows the header in the
+/// file.
 ///
-/// A *position* counts the bytes of all groups that were written with this salt, so it never repeats. The position
-/// modulo the capacity is the byte offset in the ring.
+/// A *position* is the total size in bytes of all earlier groups of entries that were written with the current `salt`,
+/// so a position never repeats. The position modulo the capacity is the byte offset in the ring buffer.
 public struct JournalHeader: Hashable, Sendable {
-    /// The size in bytes of the file's header area, and the unit to which groups are padded. A write of whole pages
-    /// never makes the kernel read from the disk.
+    /// The size in bytes of the journal file's header area. Each group of entries is also padded to a multiple of this
+    /// size, because the kernel can write whole pages without first reading them from the disk.
     public static let blockSize = 4_096
     /// The smallest capacity in bytes of a usable ring buffer.
     public static let capacityMin = 16 * blockSize
     /// The largest capacity in bytes.
     public static let capacityMax = 1 << 32
     private static let encodedSize = 29
-    /// The number of the format in which the ring stores its groups, which is a sequence of `JournalSector`s.
+    /// The version of the format in which the ring buffer stores groups of entries. In this format, each group is a
+    /// sequence of `JournalSector`s.
     private static let groupFormat: UInt8 = 1
 
-    /// The random seed of the checksums of the journal's groups of entries. The salt invalidates the groups of earlier
-    /// processes, and prevents a client from writing records that replay would mistake for a group.
+    /// The random initial value for the checksum of each group of journal entries. Each broker process uses a new salt,
+    /// so the groups that earlier processes wrote fail the checksum. The salt also prevents a client from writing
+    /// records that replay would mistake for a group.
     public var salt: UInt32
     /// The size of the ring in bytes. It is a multiple of `blockSize`, and zero if the journal is disabled.
     public private(set) var capacity: Int
-    /// The position of the first journal group that a replay must read. All earlier groups are released.
+    /// The journal position of the first group of entries that replay must read. No log needs the earlier groups, so
+    /// their space can be reused.
     public var firstLive = 0
     /// The number of bytes at the start of the ring that were filled with valid sectors and then synced. In these
     /// bytes, a zeroed or missing sector is damage (docs/design/storage.md).
@@ -65,8 +69,8 @@ public struct JournalHeader: Hashable, Sendable {
     /// The size in bytes that the file has once the ring has wrapped.
     var fileSizeMax: Int { Self.blockSize + capacity }
 
-    /// Returns true if the sector at `position` is in the initialized part of the ring, where an invalid sector means
-    /// damage.
+    /// Returns true if the sector at `position` is in the part of the ring buffer that was already filled with valid
+    /// sectors and synced. In that part, any invalid sector means that the journal is damaged.
     func isInitialized(at position: Int) -> Bool { position % capacity < initializedBytes }
 
     /// Returns the byte ranges of the file that hold `count` bytes from `position` on. The second range is empty unless

@@ -17,19 +17,21 @@ public struct JournalScanner: Sendable {
     }
 
     public let header: JournalHeader
-    /// The position after the last valid group.
+    /// The journal position after the last valid group of entries that the scanner has found.
     private var end: Int
     /// True if the scanner has found a damaged group, whose entries are lost.
     public private(set) var isDamaged = false
 
-    /// - Parameter position: The position of the journal group at which to start. The default is the first unreleased
-    ///   group.
+    /// Creates a scanner for the journal that `header` describes.
+    ///
+    /// - Parameter position: The journal position of the first group of entries to read. The default is the oldest
+    ///   group that the journal still keeps.
     public init(_ header: JournalHeader, from position: Int? = nil) {
         self.header = header
         end = position ?? header.firstLive
     }
 
-    /// The position after the groups that `next` has returned.
+    /// The journal position after the last group of entries that `next` has returned.
     public var position: Int { end }
 
     /// Returns the next valid group, or nil at the end of the journal.
@@ -66,13 +68,15 @@ public struct JournalScanner: Sendable {
         return nil
     }
 
-    /// Returns true if a power loss cannot explain the `sectors` that were read at the end of the valid groups.
+    /// Returns true if `sectors`, which follow the journal's last valid group, include an invalid sector that a power
+    /// loss cannot explain.
     private func hasDamagedSector(_ sectors: SharedBytes, expectedBytes: Int) -> Bool {
         stride(from: 0, to: expectedBytes, by: JournalSector.size).contains { start in
             let sector = sectors[
                 (start..<start + JournalSector.size).clamped(to: 0..<sectors.count)]
             guard !JournalSector.isValid(sector) else { return false }
-            // A power loss while the file grows can leave zeroed or missing sectors.
+            // A power loss during an extension of the file can leave zeroed or missing sectors. Such sectors therefore
+            // count as damage only in the part of the file that was already initialized and synced.
             return header.isInitialized(at: end + start)
                 || sector.count == JournalSector.size && sector.array.contains { $0 != 0 }
         }

@@ -1,34 +1,40 @@
 public import Bytes
 public import Model
 
-/// The state machine of one log directory's journal. It collects commits into groups, places the groups in the ring,
-/// and releases the groups that no log needs any longer (decision 0346).
+/// The state machine of one log directory's journal (decision 0346). The state machine combines submitted entries into
+/// groups, assigns each group a position in the journal's ring buffer, and *releases* a group (frees its space) when no
+/// log needs the group any longer.
 ///
-/// A *commit* holds the entries that one event loop submits together. A *group* holds the commits of one sync. The
-/// directory's `WriteBackQueue` *retains* the groups whose batches are not synced in their segments yet.
+/// A *commit* holds the entries that one event loop submits together. A *group* holds the commits that are written with
+/// one sync. The directory's `WriteBackQueue` *retains* a group (prevents its release) until the group's batches are
+/// also synced in their segments.
 ///
-/// One write, with its sync, is in flight at a time. Commits complete in the order in which they were submitted.
+/// At most one write, with its sync, is in flight at a time. Commits complete in the order in which they were
+/// submitted.
 ///
 ///     header.firstLive ≤ retainedPosition ≤ syncedEnd ≤ the end of the write in flight ≤ firstLive + capacity
 public struct JournalState: Sendable {
-    /// The size in bytes from which a log's new batches become durable through a sync of their segment instead of the
-    /// journal. For such large appends, writing the batches twice costs more than the journal saves.
+    /// The size threshold in bytes for bypassing the journal. If a log's new batches reach this size, the log syncs its
+    /// segment directly, because writing such large appends twice costs more than the journal saves.
     public static let commitBytesLimit = 64 << 10
-    /// The number of bytes by which the file grows during the first pass over the ring. Appends wait for each extension
-    /// of the file, whose sync must also write the file system's metadata.
+    /// The number of bytes by which the journal file is extended at a time, until the ring buffer has reached its full
+    /// size. Appends wait for each extension, and the sync of an extension must also write the file system's metadata.
     static let growthBytes = 1 << 20
-    /// The shortest interval between two header writes that release journal space, unless half of the ring is in use.
-    /// It is also the retry delay after such a write has failed on a full disk.
+    /// The minimum interval between two writes of the journal's header that free space in the ring buffer. The minimum
+    /// does not apply while at least half of the ring buffer is in use. This interval is also the retry delay after
+    /// such a write has failed on a full disk.
     static let releaseInterval = Duration.seconds(1)
     /// A sync that takes this long indicates that the disk limits its writes per second.
     static let slowSync = Duration.milliseconds(10)
-    /// The shortest interval between two syncs during the `spacingDuration` after a slow sync (docs/design/storage.md).
+    /// The minimum interval between two syncs of the journal after a slow sync has occurred. The minimum applies for
+    /// `spacingDuration` after the slow sync (docs/design/storage.md).
     static let syncSpacing = Duration.milliseconds(2)
     static let spacingDuration = Duration.seconds(5)
 
-    /// The writes that precede one sync of the journal's file.
+    /// The data to write to the journal file before the next sync of that file.
     public struct Write: Hashable, Sendable {
-        /// The new header, if the write releases groups or the previous write has extended the file.
+        /// The journal header to write, or nil if the header is unchanged. The header changes if this write frees
+        /// journal space, or if the previous write has extended the file.
         public var header: JournalHeader?
         /// The byte range by which the file must first be extended with unused sectors. It is usually empty.
         public var growth: Range<Int> = 0..<0
@@ -42,12 +48,13 @@ public struct JournalState: Sendable {
     public enum Effect: Hashable, Sendable {
         /// Write and sync the file, and then call `writeSynced`, `writeFoundNoSpace` or `close`.
         case write(Write)
-        /// Complete the oldest `count` calls of `submit`. If their entries are not durable, the logs must sync their
-        /// segments.
+        /// Report the result of the `count` oldest pending calls of `submit` to their callers. If `isDurable` is false,
+        /// the journal has not made the entries durable, and the logs must sync their own segments.
         case complete(count: Int, isDurable: Bool)
         /// Call `wake` at this time.
         case wake(at: Instant)
-        /// The request of `drain` has finished. If `isEmpty` is true, the journal has nothing to replay.
+        /// The emptying of the journal that `drain` has started is finished. If `isEmpty` is true, the journal has
+        /// nothing to replay.
         case drained(isEmpty: Bool)
     }
 
@@ -58,20 +65,22 @@ public struct JournalState: Sendable {
         let end: Int
         /// The number of bytes by which the write extends the file.
         let growth: Int
-        /// The position of the first unreleased group after the write.
+        /// The value of `JournalHeader.firstLive` after this write, which is the position of the oldest group of
+        /// entries that the journal still keeps.
         let firstLive: Int
     }
 
-    /// The header that is on disk. After the file has grown, `initializedBytes` exceeds the value on disk until the
-    /// next write has been synced.
+    /// The journal's header as it is stored on disk, with one exception: after the file was extended,
+    /// `initializedBytes` is larger than the stored value until the next write has been synced.
     public private(set) var header: JournalHeader
     /// The maximum number of bytes that one call of `submit` accepts. That many bytes fill a whole journal group.
     public let commitBytesMax: Int
     /// The limit on the bytes of submitted entries that wait for the next write.
     private let waitingBytesMax: Int
-    /// True if the file has grown, and the next write must carry the header.
+    /// True if the previous write has extended the journal file, so that the next write must also store the updated
+    /// header.
     private var isHeaderDue = false
-    /// The position after the newest synced group.
+    /// The journal position after the newest group of entries that has been synced.
     private var syncedEnd: Int
     private var waiting: [SharedBytes] = []
     /// The ring space that is reserved for submitted entries. The value assumes the worst case, in which each call of
@@ -80,7 +89,8 @@ public struct JournalState: Sendable {
     private var inFlight: WriteInFlight?
     private var earliestWrite = Instant.zero
     private var spacedUntil = Instant.zero
-    /// The position of the oldest group that a log needs, or nil if no log needs a group.
+    /// The journal position of the oldest group of entries that must be kept, because a log has not synced these
+    /// batches in its segments yet. The value is nil if no log depends on the journal.
     private var retainedPosition: Int?
     /// The earliest times for the next release of journal space. `relaxed` applies while less than half of the ring is
     /// in use, and `urgent` applies otherwise.
@@ -96,8 +106,8 @@ public struct JournalState: Sendable {
     public init(header: JournalHeader, memoryBytes: Int) {
         precondition(header.capacity > 0, "a disabled journal has no state")
         self.header = header
-        // Waiting entries get half of the budget. The entries that are being written and their encoded copy each use at
-        // most a quarter.
+        // The entries that wait for a write get half of the memory budget. The entries that are being written use at
+        // most a quarter, and their encoded copy uses at most another quarter.
         waitingBytesMax = max(memoryBytes, JournalHeader.capacityMin) / 2
         commitBytesMax = JournalGroup.entryBytesMax(
             inGroupOfSize: min(JournalGroup.sizeMax, header.capacity / 4, waitingBytesMax / 2))
@@ -106,10 +116,11 @@ public struct JournalState: Sendable {
 
     // MARK: Queries
 
-    /// The bytes of the ring that synced groups occupy until they are released.
+    /// The number of bytes in the journal's ring buffer that hold synced entries and that cannot be reused yet.
     public var liveBytes: Int { syncedEnd - header.firstLive }
 
-    /// The fraction of the ring buffer that is used by unreleased groups and by entries that wait to be written.
+    /// The fraction of the journal's ring buffer that is in use. The fraction includes the entries that the journal
+    /// still keeps, and the space that is reserved for the entries that wait to be written.
     public var usedFraction: Double { Double(usedBytes) / Double(header.capacity) }
 
     /// Returns true if `submit` accepts `count` bytes of entries.
@@ -123,8 +134,10 @@ public struct JournalState: Sendable {
 
     // MARK: Events
 
-    /// Queues a commit, which consists of encoded entries. Returns nil if the journal is full. The logs must then
-    /// sync their segments, so that no producer waits for space in the journal. Call `retainGroups` first.
+    /// Queues encoded journal entries for the next write. The caller must call `retainGroups` before this method.
+    ///
+    /// Returns nil if the journal is full. The logs must then make the batches durable by syncing their own segments,
+    /// so that no producer waits for space in the journal.
     public mutating func submit(_ commit: SharedBytes, now: Instant) -> [Effect]? {
         precondition(!commit.isEmpty, "a commit must have an entry")
         guard canAcceptCommit(ofSize: commit.count) else { return nil }
@@ -144,7 +157,8 @@ public struct JournalState: Sendable {
         return advance(now, after: [.complete(count: write.commitCount, isDurable: true)])
     }
 
-    /// Handles a write that failed because the disk is full. The next group takes the position of the failed group.
+    /// Handles a journal write that failed because the disk is full. The next group of entries is written at the
+    /// position of the failed write.
     public mutating func writeFoundNoSpace(now: Instant) -> [Effect] {
         guard let write = inFlight else { return [] }
         inFlight = nil
@@ -158,21 +172,22 @@ public struct JournalState: Sendable {
         return advance(now, after: effects)
     }
 
-    /// Keeps all groups that the journal writes from now on, until `releaseGroups` permits their release. Returns the
-    /// position from which groups are kept.
+    /// Prevents the journal from reusing the space of any entries that it writes from now on, until `releaseGroups`
+    /// permits the reuse. Returns the journal position from which the entries are kept.
     public mutating func retainGroups() -> Int {
         retainedPosition = retainedPosition ?? syncedEnd
         return syncedEnd
     }
 
-    /// Permits the release of the groups below `position`, which `retainGroups` has returned. A nil position permits
-    /// the release of all groups.
+    /// Permits the journal to reuse the space of the entries below `position`. The position must be a value that
+    /// `retainGroups` has returned. If `position` is nil, the space of all entries may be reused.
     public mutating func releaseGroups(below position: Int?, now: Instant) -> [Effect] {
         retainedPosition = position
         return advance(now)
     }
 
-    /// Rejects further entries, and releases each group as soon as no log needs it. Ends with one `drained` effect.
+    /// Starts to empty the journal. The journal rejects further entries, and frees the space of each group of entries
+    /// as soon as no log needs that group. Exactly one `drained` effect reports the end of this process.
     public mutating func drain(now: Instant) -> [Effect] {
         guard !isClosed else { return [.drained(isEmpty: false)] }
         (isDraining, earliestRelease.urgent) = (true, .zero)
@@ -197,7 +212,7 @@ public struct JournalState: Sendable {
 
     // MARK: Decisions
 
-    /// Starts the write that is due, and appends its effects to the `earlier` effects of this event.
+    /// Starts the next journal write if a write is due. Returns the `earlier` effects, followed by the new effects.
     private mutating func advance(_ now: Instant, after earlier: consuming [Effect] = [])
         -> [Effect]
     {
@@ -242,7 +257,8 @@ public struct JournalState: Sendable {
         effects.append(.write(write))
     }
 
-    /// Removes and returns the oldest waiting commits that fit in one group.
+    /// Removes the oldest submitted buffers of entries from `waiting`, as many as fit into one journal group, and
+    /// returns these buffers.
     private mutating func takeGroup() -> [SharedBytes] {
         var (count, bytes) = (0, 0)
         while count < waiting.count, bytes + waiting[count].count <= commitBytesMax {
@@ -255,7 +271,8 @@ public struct JournalState: Sendable {
         return Array(waiting[..<count])
     }
 
-    /// Returns true if the next write must release groups. Requests a timer if their release has to wait.
+    /// Returns true if the next write must update the header to free the journal space that no log needs any longer. If
+    /// that update has to wait for its minimum interval, this method adds a `wake` effect to `effects`.
     private mutating func isReleaseDue(_ now: Instant, _ effects: inout [Effect]) -> Bool {
         guard retainedPosition ?? syncedEnd > header.firstLive else { return false }
         let isUrgent = isDraining || usedBytes >= header.capacity / 2

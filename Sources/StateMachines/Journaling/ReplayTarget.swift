@@ -5,14 +5,15 @@ public import Model
 public struct ReplayTarget: Hashable, Sendable {
     /// The treatment of one journal entry.
     public enum Action: Hashable, Sendable {
-        /// The log has already truncated or synced the entry's batches. Writing them could undo a truncation, a
-        /// compaction or a deletion by retention.
+        /// Skip the journal entry, because its batches were already synced in the segment or removed by a truncation.
+        /// Writing the batches again could undo a truncation, a compaction or a deletion by retention.
         case ignore
-        /// Write the entry's batches to the segment, except their first `syncedBytes` bytes. Replay also writes
-        /// bytes that the segment seems to have, because a failed sync can leave those bytes only in the page cache.
+        /// Write the journal entry's batches to the segment, except for the first `syncedBytes` bytes, which are
+        /// already synced. Replay writes the remaining bytes even if the segment file seems to contain them, because
+        /// after a failed sync these bytes may exist only in the page cache.
         case write(syncedBytes: Int)
-        /// The log was replaced by a copy of itself from before a truncation, and the entry was written after that
-        /// truncation. Recovery must not write the entry to the log.
+        /// The journal entry was written after a truncation that the log's manifest does not show. The log must
+        /// therefore have been replaced by an older copy of itself. Recovery must not write the entry to the log.
         case setAside
     }
 
@@ -30,8 +31,8 @@ public struct ReplayTarget: Hashable, Sendable {
         self.syncedPosition = syncedPosition
     }
 
-    /// Returns the treatment of an entry that has this log's ID. A log only grows between two truncations, so the
-    /// result does not depend on other entries.
+    /// Returns the action that journal replay takes for an entry of this log. The action does not depend on other
+    /// journal entries, because a log only grows between two truncations.
     public func action(for entry: JournalEntry) -> Action {
         if entry.source.generation < generation { return .ignore }
         if entry.source.generation > generation { return .setAside }

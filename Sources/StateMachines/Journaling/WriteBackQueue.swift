@@ -1,30 +1,33 @@
 public import Model
 
-/// The order and the pace in which one log directory flushes its logs in the background (decision 0509).
+/// The queue that determines in which order and how quickly one log directory flushes its logs in the background
+/// (decision 0509).
 ///
-/// An *entry* stands for one flush of one log. The journal must keep its data from `retainedPosition` on, because the
-/// logs in this queue may not have synced that data in their segments yet.
+/// An *entry* of the queue stands for one flush of one log. The journal must keep its data from `retainedPosition` on,
+/// because the logs in this queue may not have synced that data in their segments yet.
 ///
-/// A disk that limits its writes per second serves a burst at full speed, and then stalls all writes, including the
-/// journal's writes. The queue therefore flushes small *batches* of logs with pauses, and has one batch in flight.
+/// A disk with a limit on writes per second serves a burst at full speed, and then stalls all writes, including the
+/// journal's writes. The queue therefore flushes only a few logs at a time (a *batch* of flushes), pauses between the
+/// batches, and has at most one batch in flight.
 public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
-    /// The reason why an entry waits. An entry can wait for several reasons, and one flush serves all of them.
+    /// The reason why a log must be flushed. A log can be queued for several reasons, and one flush satisfies all of
+    /// them.
     public enum Reason: Int, CaseIterable, Sendable {
         /// The log has submitted batches to the journal, which must keep them until the log is flushed.
         case journaledCommit
         case checkpoint
-        /// The entry's flush has failed, for example because the disk is full.
+        /// The log's previous flush has failed, for example because the disk is full.
         case retry
         /// The flush starts at once, even if other flushes are in flight.
         case urgent
     }
 
-    /// The state of the log directory, which determines the pace.
+    /// The current load on the log directory, which determines how quickly the queue flushes the logs.
     public struct Load: Sendable {
-        /// The larger of two fractions: the used part of the memory budget for unwritten batches, and the used part of
-        /// the journal's ring.
+        /// The utilization of the memory budget for unwritten batches, or the utilization of the journal's ring buffer,
+        /// whichever is higher. The value is a fraction, and 1 means full.
         public var pressure: Double
-        /// The time at which a log in the directory last started to make new appends durable.
+        /// The latest time at which any log in the directory began to make newly appended batches durable.
         public var lastCommit: Instant
         /// True if disk space or file descriptors are scarce.
         public var isScarce = false
@@ -39,23 +42,26 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     }
 
     public enum Step: Hashable, Sendable {
-        /// Flush these logs, and then call `flushSucceeded` or `flushFailed` for each entry.
+        /// Flush the logs with these IDs, and then call `flushSucceeded` or `flushFailed` for each ID.
         case flush([ID])
         /// Call `nextStep` again at this time, or earlier if the load changes.
         case wait(until: Instant)
-        /// Call `nextStep` again when an entry is added or a flush ends.
+        /// Call `nextStep` again when another flush is queued or a running flush ends.
         case idle
     }
 
-    /// The time for which a log collects appends before its flush, unless the directory is quiet or under pressure.
+    /// How long the flush of a log is delayed so that one flush covers more appends. The delay is shorter if the log
+    /// directory receives no appends, and does not apply if the directory is under pressure (`Load`).
     static var collectionTime: Duration { .seconds(2) }
     static var retryBackoff: Duration { .seconds(1) }
-    /// The time without new appends to make durable, after which the directory counts as quiet.
+    /// The time after `Load.lastCommit` at which the log directory counts as idle. The queue flushes the logs of an
+    /// idle directory without delay.
     static var quietTime: Duration { .seconds(1) }
-    /// The pause between two batches of flushes while the pressure is at most `lowPressure`.
+    /// The pause after one set of logs was flushed and before the next set is flushed. This full pause applies while
+    /// `Load.pressure` is at most `lowPressure`.
     static var pauseMax: Duration { .milliseconds(80) }
     static var lowPressure: Double { 0.5 }
-    /// The pressure from which batches of flushes follow each other without a pause.
+    /// The value of `Load.pressure` at or above which the queue no longer pauses between flushes.
     static var highPressure: Double { 0.875 }
     static var batchSizes: (paced: Int, unpaced: Int, scarce: Int) { (4, 16, 500) }
 
@@ -66,29 +72,31 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     }
 
     private var stages: [ID: Stage] = [:]
-    /// The entries for each `Reason`, oldest first. An element is outdated if its entry no longer waits.
+    /// One queue of waiting flushes for each `Reason`, oldest first. An element is outdated if its flush has already
+    /// started or completed.
     private var lines = [ArraySlice<(id: ID, since: Instant)>](
         repeating: [], count: Reason.allCases.count)
-    /// The journal positions that the entries retain, in ascending order. Elements of finished entries may remain, but
-    /// never at the front.
+    /// For each queued flush, the position from which the journal must keep its data, in ascending order. The list can
+    /// still have elements for completed flushes, but never as its first element.
     private var positions: ArraySlice<(id: ID, position: Int)> = []
     private var batchRemainder = 0
     private var lastBatchEnd: Instant?
 
     public init() {}
 
-    /// The number of entries that wait or are being flushed.
+    /// The number of log flushes that are queued or in progress.
     public var count: Int { stages.count }
 
-    /// The position of the oldest journal group that an entry needs, or nil if no entry needs a group.
+    /// The journal position from which the journal must keep its data, because a queued log has not been flushed yet.
+    /// The value is nil if no queued log depends on the journal.
     public var retainedPosition: Int? { positions.first?.position }
 
     // MARK: Events
 
-    /// Adds an entry, or another reason for an entry whose log has not begun its flush. An ID must not be used again
-    /// after `flushSucceeded`.
+    /// Queues the flush `id` of a log. If that flush is already queued and has not started, this method adds `reason`
+    /// to the reasons for the flush. An ID must not be used again after `flushSucceeded`.
     ///
-    /// - Parameter position: The journal position from which the log's next journal entries must be kept.
+    /// - Parameter position: The position from which the journal must keep its data until this flush has succeeded.
     public mutating func add(_ id: ID, for reason: Reason, retaining position: Int?, now: Instant) {
         if let position {
             precondition(position >= positions.last?.position ?? 0, "the positions must ascend")
@@ -99,7 +107,7 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
         lines[reason.rawValue].append((id, now))
     }
 
-    /// Removes an entry whose flush has synced the log's segments.
+    /// Removes a flush from the queue after the flush has synced the log's segments.
     public mutating func flushSucceeded(_ id: ID, now: Instant) {
         endFlush(of: id, now: now)
         stages[id] = nil
@@ -107,7 +115,8 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
         if positions.isEmpty { positions = [] }
     }
 
-    /// Queues an entry again after its flush has failed. The entry still retains its journal position.
+    /// Queues a failed flush of a log again. The journal must still keep the log's batches until the flush has
+    /// succeeded.
     public mutating func flushFailed(_ id: ID, waitingFor reason: Reason, now: Instant) {
         endFlush(of: id, now: now)
         stages[id] = .waiting
@@ -153,7 +162,8 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
         return .nanoseconds(Int64(Double(pauseMax.inNanoseconds) * fraction))
     }
 
-    /// Returns the reason whose oldest entry is due first, and the time at which that entry is due.
+    /// Determines which queued flush is due first. Returns the `Reason` under which that flush is queued, and the time
+    /// at which the flush is due.
     private mutating func nextDue(under load: Load) -> (reason: Reason, due: Instant)? {
         var next: (reason: Reason, due: Instant)?
         func consider(_ reason: Reason, due: Instant) {
@@ -171,7 +181,8 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
         return next
     }
 
-    /// Returns the time since which the oldest entry has waited for `reason`. Removes the outdated elements before it.
+    /// Returns the time at which the oldest flush that still waits for `reason` was queued, or nil if no flush waits.
+    /// Removes the elements of started or completed flushes from the front of that queue.
     private mutating func oldest(for reason: Reason) -> Instant? {
         while let first = lines[reason.rawValue].first {
             if stages[first.id] == .waiting { return first.since }

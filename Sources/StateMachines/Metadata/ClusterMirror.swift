@@ -33,7 +33,7 @@ public struct ClusterMirror: Sendable {
     /// The topics in the order of their names, including the topics that have failed over.
     public let topics: [MirroredTopic]
 
-    /// Returns the time up to which a mirrored topic is known to have all records of the source cluster.
+    /// Returns the latest time at which a mirrored topic is known to have had all records of its source topic.
     public func cutTime(of state: MirroredTopicState) -> Timestamp {
         state.isInCut ? cutTime ?? .none : Timestamp(state.cutTimeMs)
     }

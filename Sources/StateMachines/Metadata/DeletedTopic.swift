@@ -89,7 +89,8 @@ public struct DeletedTopic: Sendable {
 }
 
 extension PersistentMap<String, String> {
-    /// Returns the values of the keys `<key>.0`, `<key>.1` and so on, which together store one message.
+    /// Returns the values of the keys `<key>.0`, `<key>.1` and so on. These values are the parts of one encoded message
+    /// that was split across several keys.
     func parts(of key: String) -> [String] {
         var parts: [String] = []
         while let part = self["\(key).\(parts.count)"] { parts.append(part) }

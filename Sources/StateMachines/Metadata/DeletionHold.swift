@@ -47,7 +47,8 @@ public struct DeletionHold: Hashable, Sendable {
 
     /// Returns the nodes on which deletions stay suspended after an operator has confirmed the quorum recovery.
     ///
-    /// - Parameter examined: The brokers whose set-aside records the confirmation has checked.
+    /// - Parameter examined: The brokers that the confirmation has checked for set-aside records. These are records
+    ///   that a broker has removed from a log but has kept on disk.
     /// - Parameter registered: All registered brokers. Deletions stay suspended on a broker that was not examined,
     ///   because that broker may have records that the operator has not seen.
     public func confirmed(for examined: Set<BrokerID>, among registered: [BrokerID]) -> DeletionHold

@@ -113,11 +113,12 @@ extension ProducerStateEntry {
 }
 
 extension ProducerStateTable {
-    /// Copies from `source` the state of the producers whose batches all lie below `logStart`. A copy of the log cannot
-    /// rebuild that state, because the copy has no batch of these producers. Returns true if this table has changed.
+    /// Copies from the table `source` the state of the producers whose batches all lie below `logStart`. A log that was
+    /// copied from `logStart` on has no batch of these producers, so their state cannot be rebuilt from that log.
+    /// Returns true if this table has changed.
     ///
-    /// The open transactions of these producers are not copied. Such a transaction has no record left, and its marker
-    /// may be gone too.
+    /// The open transactions of these producers are not copied. Such a transaction has no record left, and its
+    /// transaction marker may be gone too.
     @discardableResult
     public mutating func inheritProducers(of source: ProducerStateTable, below logStart: Offset)
         -> Bool

@@ -6,8 +6,9 @@ public import Model
 /// The leader sends BeginQuorumEpoch again. If a majority of the voters accepts the request, no later term had a leader
 /// when the request was sent. These voters also start no election until their fetch timeout has expired.
 extension Raft {
-    /// The latest time for which a majority of the voters has confirmed this replica's leadership. The value is
-    /// `.distantFuture` for a sole voter, and nil if this replica is not the leader or has no confirmation yet.
+    /// The latest time at which this replica is known to have been the leader, according to the confirmations of a
+    /// majority of the voters. The value is `.distantFuture` for a sole voter, and nil if this replica is not the
+    /// leader or a majority has not confirmed its leadership yet.
     public var confirmedAt: Instant? {
         guard case .leader(let state) = role else { return nil }
         let times = voters.voters.compactMap { voter in
@@ -34,11 +35,11 @@ extension Raft {
         return otherVoters.map(\.key).filter { !isCurrent(leader.confirmations[$0]) }
     }
 
-    /// Restarts a follower's fetch timeout after the follower has accepted BeginQuorumEpoch. The leader grants leases
-    /// to brokers on the assumption that no election starts during that timeout.
+    /// Restarts a follower's fetch timeout after the follower has accepted BeginQuorumEpoch. The active controller
+    /// grants leadership leases to brokers on the assumption that no election starts during that timeout.
     ///
-    /// A follower that has lost its connection to the leader keeps its short timeout. If that follower is elected, it
-    /// waits until these leases have expired (docs/design/replication.md).
+    /// A follower that has lost its connection to the leader has a shortened fetch timeout, which is not restarted. If
+    /// that follower is elected, it waits until the brokers' leases have expired (docs/design/replication.md).
     mutating func postponeElection(now: Instant) {
         guard case .follower(let state) = role, !state.suspectsLeaderFailure,
             !state.isLeaderRejected

@@ -11,7 +11,8 @@ public struct BucketOwner: Hashable, Sendable {
         case otherCluster
         /// The cluster ID matches, but the owning cluster has no broker at this broker's address.
         case otherAddresses
-        /// The broker's cluster metadata lacks the current ownership token, so the metadata is an outdated copy.
+        /// The broker's cluster metadata lacks the ownership token that is stored in the bucket. The broker therefore
+        /// runs on an outdated copy of the owning cluster's metadata.
         case outdatedMetadata
     }
 
@@ -33,7 +34,7 @@ public struct BucketOwner: Hashable, Sendable {
     /// newest token last. A cluster may change the bucket only if this list contains the token that is stored in the
     /// bucket.
     public static let tokensConfigName = "remote.log.storage.owner.tokens"
-    /// The broker setting that forbids all changes of the bucket.
+    /// The name of the broker setting that forbids the cluster to write or delete objects in the tiered storage bucket.
     public static let readOnlyConfigName = "remote.log.storage.read.only"
     /// The name of the broker setting that lets a cluster take over the bucket's key prefix automatically, if the
     /// owning cluster does not object in time.
@@ -41,8 +42,9 @@ public struct BucketOwner: Hashable, Sendable {
     /// The maximum size in bytes of the object that stores the bucket's owner.
     public static let sizeMax = 256 << 10
     private static let renewalInterval = Duration.minutes(5)
-    /// The minimum number of ownership tokens that the cluster metadata keeps. A delayed write can put an older token
-    /// back into the bucket, and that token must not lock the cluster's own brokers out.
+    /// The minimum number of recent ownership tokens that the cluster metadata keeps. A broker may change the bucket
+    /// only if the metadata contains the token that is stored in the bucket. A delayed write can put an older token
+    /// back into the bucket, so the older tokens must stay valid for a while.
     private static let tokensMin = 16
 
     public let clusterID: String
@@ -61,8 +63,9 @@ public struct BucketOwner: Hashable, Sendable {
     /// The incarnation IDs of the owning cluster's registered brokers. A process with one of these IDs is known not to
     /// run on copied disks.
     private var incarnations: [String] = []
-    /// For each broker of the owning cluster, the `BrokerIdentity.location` at which the broker last ran. A process at
-    /// one of these locations is known not to run on copied disks.
+    /// For each broker of the owning cluster, the machine and directory in which the broker last ran
+    /// (`BrokerIdentity.location`). A process at one of these locations is known to run on the broker's original disks,
+    /// and not on a copy of these disks.
     private var locations: [BrokerID: String] = [:]
 
     public init(clusterID: String) { self.clusterID = clusterID }
@@ -111,10 +114,11 @@ public struct BucketOwner: Hashable, Sendable {
         return nil
     }
 
-    /// Returns true if the owning cluster should issue a new ownership token. A new token locks out every cluster that
-    /// runs on an earlier copy of the metadata.
+    /// Returns true if the owning cluster should issue a new ownership token. A cluster that runs on an earlier copy of
+    /// the metadata lacks the new token, and can therefore no longer change the bucket.
     ///
-    /// - Parameter changeOffset: The metadata offset of the latest change that such a copy must not undo.
+    /// - Parameter changeOffset: The metadata offset of the latest change that such a cluster must not undo, such as a
+    ///   change of a topic's configs. A token that was issued before this offset is renewed.
     public func needsRenewal(changeOffset: Offset, now: Timestamp) -> Bool {
         let age = now - renewalTime
         // Also renew the token if its renewal time is far in the future. A wrong clock must not suspend the renewals.
@@ -122,17 +126,18 @@ public struct BucketOwner: Hashable, Sendable {
             || age <= .zero - Self.renewalInterval
     }
 
-    /// Returns true if a broker is known to be part of the original owning cluster, and not of a cluster on copied
-    /// disks. Such a broker is called *confirmed*, and only a confirmed broker deletes segments.
+    /// Returns true if a broker is known to be part of the cluster that owns the key prefix, and not of a cluster that
+    /// runs on copies of the owner's disks. Such a broker is called *confirmed*, and only a confirmed broker deletes
+    /// remote segments.
     ///
-    /// A broker is confirmed if this object lists its location or its incarnation ID. After a takeover, this object
-    /// lists no locations, and every broker that has the new token is confirmed.
+    /// A broker is confirmed if the bucket's owner object lists the broker's location or incarnation ID. After a
+    /// takeover, the owner object lists no locations, and every broker that has the new ownership token is confirmed.
     public func confirms(_ broker: BrokerIdentity) -> Bool {
         locations.isEmpty || lists(broker)
     }
 
-    /// Returns true if this object lists the broker's location or incarnation ID. Such a broker is accepted at any
-    /// address.
+    /// Returns true if the bucket's owner object lists the broker's location (machine and directory) or incarnation ID.
+    /// The ownership check does not compare the network address of such a broker with `addresses`.
     public func lists(_ broker: BrokerIdentity) -> Bool {
         locations.values.contains(broker.location) || incarnations.contains(broker.incarnation)
     }
@@ -145,8 +150,9 @@ public struct BucketOwner: Hashable, Sendable {
         return next
     }
 
-    /// Records that `broker`, which is known to be part of the original owning cluster, runs at `location`. Also lists
-    /// the incarnation IDs of all registered brokers, and rejects any pending request to take over the key prefix.
+    /// Updates the bucket's owner object on behalf of `broker`, which is known to be part of the owning cluster. Stores
+    /// the broker's `location` and the incarnation IDs of all registered brokers, and rejects any pending request to
+    /// take over the key prefix.
     ///
     /// - Parameter registered: The incarnation ID of each registered broker.
     public mutating func confirm(

@@ -3,10 +3,11 @@ public import Model
 /// The progress of a broker's attempt to take over a key prefix in the tiered storage bucket
 /// (docs/design/tiered-storage.md).
 ///
-/// After all machines have rebooted or moved, the owning cluster is indistinguishable from a cluster that runs on
-/// copies of its disks. Such a cluster therefore writes a random ID, the *claim*, to the object that names the bucket's
-/// owner. A running owner removes the claim within one interval of its tiered storage task. A claim that remains shows
-/// that no other cluster is using the prefix.
+/// After all its machines have rebooted or moved, the cluster that owns the prefix is indistinguishable from a cluster
+/// that runs on copies of its disks. A cluster that cannot prove its ownership therefore writes a takeover request to
+/// the object that names the bucket's owner. The request is a random ID, called the *claim*. If the owning cluster is
+/// running, it removes the claim within one interval of its tiered storage task. A claim that remains shows that no
+/// other cluster is using the prefix.
 public struct OwnershipClaim: Sendable {
     public enum Step: Hashable, Sendable {
         /// Write a new takeover request to the object that names the bucket's owner.
@@ -17,11 +18,11 @@ public struct OwnershipClaim: Sendable {
     }
 
     /// The number of periodic reads that must find the same takeover request in the bucket before the takeover
-    /// proceeds. Counting reads instead of time excludes an outage of the object store, during which the owner cannot
-    /// reject the request.
+    /// proceeds. The current owner cannot reject the request during an outage of the object store. The broker therefore
+    /// counts reads, so that the time of an outage does not count toward the wait.
     private static let readsMin = 10
-    /// The minimum time for which a takeover request must remain in the bucket. This limit matters if the periodic
-    /// reads are frequent.
+    /// The minimum time for which a takeover request must remain in the bucket before the takeover proceeds. This limit
+    /// applies in addition to `readsMin`, and matters if the broker reads the request at short intervals.
     private static let ageMin = Duration.seconds(15)
 
     private var pending: (id: String, since: Instant, reads: Int)?

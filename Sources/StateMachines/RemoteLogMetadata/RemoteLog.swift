@@ -48,10 +48,11 @@ public struct RemoteLog: Sendable {
     /// Returns the range of a remote segment that serves the log from `offset` on, or nil if no matching segment
     /// contains that offset. If several segments match, this method returns the range with the highest end offset.
     ///
-    /// A segment is *withdrawn* if a leader has announced its deletion because tiered storage was disabled. Such a
-    /// segment is used only if no other segment matches, because compaction may have changed the records before the
-    /// leader uploaded them again. For an offset in the local log, `countsAsUploaded` must also be true for the
-    /// segment. The same rules apply to a damaged segment.
+    /// A damaged or withdrawn segment is used only if no other segment matches. If `offset` is in the local log,
+    /// `countsAsUploaded` must also be true for that segment.
+    ///
+    /// A segment is *withdrawn* if a leader has announced its deletion because tiered storage was disabled. A newer
+    /// upload of the same offsets is preferred, because compaction may have changed the records in the meantime.
     public func part(at offset: Offset) -> Part? {
         preferredPart(at: offset)
             ?? longestPart(at: offset) {

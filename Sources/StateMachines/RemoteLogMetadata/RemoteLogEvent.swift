@@ -22,26 +22,26 @@ public struct RemoteLogEvent: Sendable {
     public enum Change: Sendable {
         case added(RemoteSegmentMetadata)
         case updated(id: UUID, state: RemoteSegmentState, customMetadata: SharedBytes?)
-        /// The event that a deletion mark for the segment was written to the bucket at `time`. The segment's objects
-        /// stay in the bucket for a grace period from that time (docs/design/tiered-storage.md). Apache Kafka reads
-        /// this event as a repeated DELETE_SEGMENT_STARTED.
+        /// The event that an empty object, which marks the segment as deleted, was written to the bucket at `time`. The
+        /// segment's objects stay in the bucket for a grace period from that time (docs/design/tiered-storage.md).
+        /// Apache Kafka reads this event as a repeated DELETE_SEGMENT_STARTED.
         case marked(id: UUID, time: Timestamp, customMetadata: SharedBytes?)
 
         /// A placeholder for an event that only records the log start offset. The placeholder refers to no existing
         /// segment, so Apache Kafka ignores the event.
         public static let none = updated(id: .zero, state: .deleteFinished, customMetadata: nil)
 
-        /// The announcement that the leader may delete all existing segments of the partition, because tiered storage
-        /// is disabled (docs/design/tiered-storage.md). The announcement refers to no existing segment, so Apache Kafka
-        /// ignores it.
+        /// The event with which a leader announces that it may delete all remote segments of the partition, because
+        /// tiered storage is disabled (docs/design/tiered-storage.md). The event uses a segment ID that no real segment
+        /// has, so Apache Kafka ignores the event.
         public static let withdrawal = updated(
             id: withdrawalID, state: .deleteFinished, customMetadata: nil)
         static let withdrawalID = UUID(high: .max, low: .max)
 
-        /// Returns the remote log metadata events that register a segment which was found in the bucket.
+        /// Returns the events that add a segment to the remote log metadata after the segment was found in the bucket.
         ///
-        /// - Parameter isDeleted: True if the bucket has a deletion mark for the segment. The cluster that owns the
-        ///   bucket then completes the deletion.
+        /// - Parameter isDeleted: True if the bucket has an object that marks the segment as deleted. The cluster that
+        ///   owns the bucket then completes the deletion.
         public static func indexing(_ segment: RemoteSegmentMetadata, isDeleted: Bool) -> [Change] {
             let state: RemoteSegmentState = isDeleted ? .deleteStarted : .copyFinished
             return [.added(segment), .updated(id: segment.id, state: state, customMetadata: nil)]

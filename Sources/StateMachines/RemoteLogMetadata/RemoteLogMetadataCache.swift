@@ -27,7 +27,7 @@ public struct RemoteSegmentList: Sendable {
 
     public init(topic: Identifier) { self.topic = topic }
 
-    /// Creates a list of completely uploaded segments.
+    /// Creates a segment list that contains the segments in `uploaded`, each in the state COPY_SEGMENT_FINISHED.
     public init(topic: Identifier, uploaded: [RemoteSegmentMetadata]) {
         self.topic = topic
         for var segment in uploaded {
@@ -66,7 +66,8 @@ public struct RemoteSegmentList: Sendable {
     }
 
     /// Returns true if a leader has found that the remote segment's records differ from the records at the same offsets
-    /// in the leader's log. A replica never restarts its local log at the end of such a segment.
+    /// in the leader's log. A replica never discards its local log in order to continue after the end of such a
+    /// segment.
     public func hasOtherRecords(_ segment: RemoteSegmentMetadata) -> Bool {
         conditions[segment.id] == .otherRecords
     }
@@ -98,12 +99,14 @@ public struct RemoteSegmentList: Sendable {
     }
 
     /// Returns true if the records of `segment` count as safely stored in remote storage. The result is false for a
-    /// damaged segment. It is also false for a *withdrawn* segment whose records a leader has uploaded again, or may
-    /// still upload again. A segment is withdrawn if a leader announced its deletion when tiered storage was disabled.
+    /// damaged segment.
     ///
-    /// After tiered storage is enabled again, the leader uploads all its local records. Any retained records before
-    /// that first upload exist only in withdrawn segments, because the leader deleted its local copies before the
-    /// withdrawal was committed. These segments still count as uploaded.
+    /// A segment is *withdrawn* if a leader announced its deletion when tiered storage was disabled. After tiered
+    /// storage is enabled again, the leader uploads all its local records again. A withdrawn segment does not count as
+    /// uploaded if a leader has uploaded its records again, or may still do so.
+    ///
+    /// A withdrawn segment with records before the first new upload still counts as uploaded. These records exist
+    /// nowhere else, because the leader deleted its local copies before the announcement was committed.
     func countsAsUploaded(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !isDamaged(segment) else { return false }
         guard isWithdrawn(segment) else { return true }
@@ -175,8 +178,8 @@ public struct RemoteSegmentList: Sendable {
         return true
     }
 
-    /// Returns true if `segment` is damaged and another segment has its last record. The deletion of such a segment
-    /// does not show that its records have expired.
+    /// Returns true if `segment` is damaged and another remote segment also contains its last offset. Such a segment
+    /// may be deleted because it was replaced, so its deletion does not mean that retention has removed its records.
     private func hasReplacement(_ segment: RemoteSegmentMetadata) -> Bool {
         isDamaged(segment) && finishedSegments(containing: segment.endOffset).count > 1
     }

@@ -17,8 +17,9 @@ public struct RestoreBoundary: Hashable, Sendable {
         (self.topicID, self.firstEpoch, self.endOffsets) = (topicID, firstEpoch, endOffsets)
     }
 
-    /// Parses the value of the topic config. Returns nil if the value is malformed, or if the value belongs to another
-    /// topic than `topicID`, which happens if a tool has copied the configs of a restored topic.
+    /// Parses the topic config value that stores a restore boundary. Returns nil if the value is malformed, or if it
+    /// names a topic ID other than `topicID`. The IDs differ if a tool has copied the configs of a restored topic to
+    /// another topic.
     public init?(parsing text: String, of topicID: TopicID) {
         let fields = text.split(separator: ":")
         guard fields.count == 3, fields[0] == topicID.description, let epoch = Int32(fields[1])
@@ -30,7 +31,7 @@ public struct RestoreBoundary: Hashable, Sendable {
             endOffsets: offsets.compactMap { $0.map { Offset($0) } })
     }
 
-    /// The value of the topic config, in the form `topic ID:epoch:offset,offset,…`.
+    /// The restore boundary as the value of a topic config, in the form `topic ID:epoch:offset,offset,…`.
     public var text: String {
         let offsets = endOffsets.map { String($0.rawValue) }.joined(separator: ",")
         return "\(topicID.description):\(firstEpoch.rawValue):\(offsets)"

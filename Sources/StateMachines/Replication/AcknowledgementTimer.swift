@@ -4,8 +4,8 @@ public import Model
 public struct ReplicaLatency: Equatable, Sendable {
     public let replica: BrokerID
     public let latency: Duration
-    /// True if `latency` was measured since the previous reading. The value is false if the replica had nothing to
-    /// acknowledge in that time, so that `latency` is an older measurement.
+    /// True if `latency` was measured since the previous call of `takeReading`. The value is false if the replica had
+    /// nothing to acknowledge in that time, so that `latency` repeats an older measurement.
     public let isCurrent: Bool
     public let isInSync: Bool
 }

@@ -45,11 +45,11 @@ public struct FollowerReplica: Sendable {
         logEnd = end
     }
 
-    /// Records that fetched batches have arrived. Returns true if the follower has fetched without a long pause since
-    /// its log was empty.
+    /// Updates the progress of the follower's initial copy of the leader's log when fetched batches arrive. Returns
+    /// true if the follower started with an empty log and has fetched without a long pause since then.
     ///
     /// If the result is false and compaction has removed records from the batches, the follower may have missed
-    /// tombstones or transaction markers. The follower then needs a `LogRebuild` (decision 0350).
+    /// tombstones or transaction markers. The follower must then rebuild its log (`LogRebuild`, decision 0350).
     ///
     /// - Parameter deleteRetention: The topic's `delete.retention.ms`.
     public mutating func continueCopy(isLogEmpty: Bool, deleteRetention: Duration, now: Instant)

@@ -209,9 +209,8 @@ public struct LeaderReplica: Sendable {
         return change
     }
 
-    /// Returns true if a follower whose disk is full may join the ISR. The follower must have the whole log. The
-    /// exception is a new leader that needs the follower to advance the high watermark over the records of earlier
-    /// epochs.
+    /// Returns true if a follower whose disk is full may join the ISR. The follower must have the whole log, unless a
+    /// new leader needs the follower in the ISR to advance the high watermark past the records of earlier epochs.
     ///
     /// - Parameter receivesWrites: True if the partition keeps accepting writes. Each write would remove the follower
     ///   from the ISR again, so the follower joins only if the ISR is below `min.insync.replicas`.
@@ -281,8 +280,9 @@ public struct LeaderReplica: Sendable {
         return readings.compactMap { $0 }
     }
 
-    /// Returns true if the ISR may exclude the `slow` replicas. The other members must satisfy `min.insync.replicas`.
-    /// There must also be at least two other members, so that a slow replica never leaves new records with one copy.
+    /// Returns true if the `slow` replicas may be removed from the ISR. The remaining members must satisfy
+    /// `min.insync.replicas`. At least two members must remain, so that new records are never stored on only one
+    /// replica.
     public func canExclude(_ slow: [BrokerID]) -> Bool {
         inSyncReplicas.count { !slow.contains($0) } >= max(effectiveMinInSync, 2)
     }
@@ -402,9 +402,9 @@ public struct LeaderReplica: Sendable {
         }
     }
 
-    /// Selects the preferred read replica for a consumer (KIP-392). Among the in-sync followers in the consumer's rack
-    /// that have `offset`, it prefers the highest end offset, then the most recently caught up. Returns nil if there is
-    /// none. A follower outside the ISR may still have records that the other replicas have deleted.
+    /// Selects the preferred read replica for a consumer (KIP-392) among the in-sync followers in its rack that have
+    /// `offset`, or returns nil. The highest end offset wins, then the most recently caught-up follower. Followers
+    /// outside the ISR are excluded, because they may still have records that the other replicas have deleted.
     public func preferredReadReplica(holding offset: Offset, isInSameRack: (BrokerID) -> Bool)
         -> BrokerID?
     {

@@ -34,8 +34,10 @@ public struct LeadershipLease: Hashable, Sendable {
         /// Derives the lease duration from the broker's and the controller's timeouts.
         ///
         /// - Parameters:
-        ///   - longest: the time after which a controller may assume that every granted lease has expired.
-        ///   - confirmationAgeMax: how long a controller keeps responding without a confirmation of its leadership.
+        ///   - longest: The upper limit of the lease duration. After this time, a controller may assume that every
+        ///     granted lease has expired.
+        ///   - confirmationAgeMax: How long a controller keeps responding to heartbeats after the voters last confirmed
+        ///     that it leads the quorum.
         public init(
             longest: Duration, quorumFetchTimeout: Duration, confirmationAgeMax: Duration,
             heartbeatInterval: Duration, connectionGrace: Duration, activationGrace: Duration
@@ -117,8 +119,8 @@ public struct LeadershipLease: Hashable, Sendable {
     }
 
     /// Records evidence that the active controller is changing, which shows that this broker is not isolated. The
-    /// evidence is a newly discovered controller, or a heartbeat or connection that the previous controller has
-    /// rejected. This method does not extend the lease.
+    /// broker has either discovered a new controller, or the previous controller has rejected a heartbeat or a
+    /// connection. This method sets `handoverDeadline`, but does not extend the leadership lease.
     public mutating func handoverObserved(at now: Instant) {
         handoverDeadline = handoverDeadline ?? now + Self.handoverWaitMax
     }

@@ -9,14 +9,15 @@ internal import Model
 /// and markers while that copy advances. The empty log is either the follower's own log or a `LogReplacement`. The
 /// leader and the follower each track the copy.
 struct LogCopy: Equatable, Sendable {
-    /// The minimum time for which a leader keeps retaining tombstones for a follower whose copy of the log makes no
-    /// progress.
+    /// The minimum time for which a leader keeps its tombstones after a follower has stopped making progress in copying
+    /// the whole log.
     private static let pauseMin = Duration.seconds(600)
 
     private var end: Offset
     private var advancedAt: Instant
 
-    /// Starts to track the copy of a follower whose empty log ends at `end`.
+    /// Starts to track the progress of a follower that copies the leader's whole log. `end` is the log end offset of
+    /// the follower's log, which is still empty.
     init(from end: Offset, now: Instant) {
         self.end = end
         advancedAt = now
@@ -36,9 +37,9 @@ struct LogCopy: Equatable, Sendable {
         now - advancedAt <= max(Self.pauseMin, deleteRetention)
     }
 
-    /// Returns true if the copy has advanced so recently that the follower can assume that the leader still retains
-    /// tombstones and transaction markers. The follower tolerates only half as long a pause as the leader, because the
-    /// follower records each advance later than the leader does.
+    /// Returns true if the follower has made progress in copying the log so recently that the leader can be assumed to
+    /// still retain its tombstones and transaction markers. The follower allows only half as long a pause as the leader
+    /// does, because the follower notices each advance later than the leader.
     func isUninterrupted(deleteRetention: Duration, now: Instant) -> Bool {
         now - advancedAt <= max(Self.pauseMin, deleteRetention) / 2
     }

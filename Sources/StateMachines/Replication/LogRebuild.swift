@@ -14,24 +14,25 @@ public struct LogRebuild: Sendable {
     /// The longest time for which a follower that has caught up stays out of the ISR while it waits for its log to be
     /// rebuilt.
     public static let isrDelayMax = Duration.seconds(10)
-    /// The longest time for which the leader may commit records without a follower that delays its fetches during a log
-    /// rebuild. An Apache Kafka follower pauses for the same time after a failed fetch (`replica.fetch.backoff.ms`).
+    /// While a follower rebuilds its log, it delays its fetches in order to stay out of the ISR. This value is the
+    /// longest time for which that delay continues after the leader has committed a record without the follower. An
+    /// Apache Kafka follower pauses for the same time after a failed fetch (`replica.fetch.backoff.ms`).
     static let unreplicatedTimeMax = Duration.seconds(1)
     /// The longest time for which a follower with damaged or unreliable records waits for the rebuild of its log to
     /// start. If the follower is outside the ISR, it fetches no new records during this wait.
     static let queueTimeMax = Duration.seconds(10)
     static let backoff = Duration.seconds(1)
-    /// The maximum backoff between two attempts to rebuild the log. The backoff is longer than the time for which the
-    /// leader retains its tombstones for an abandoned attempt. Repeated failures therefore cannot prevent the removal
-    /// of tombstones forever.
+    /// The maximum backoff between two attempts to rebuild the log. The leader retains its tombstones during an
+    /// attempt, and for a limited time after the attempt was abandoned. This backoff is longer than that time, so
+    /// repeated failures cannot prevent the removal of tombstones forever.
     static let backoffMax = Duration.seconds(1_800)
 
     /// The reason why the follower is not rebuilding its log at present.
     public enum Obstacle: Equatable, Sendable {
         /// The log directory has no space for the new log beside the current log.
         case noSpace
-        /// The rebuild has waited for `queueTimeMax` because of a move between log directories, other rebuilds, or a
-        /// lack of file descriptors.
+        /// The rebuild of the log could not start within `queueTimeMax`. The cause is a move between log directories,
+        /// the rebuilds of other logs, or a lack of file descriptors.
         case busy
         /// The previous attempt to rebuild the log has failed with this cause.
         case failure(String)
@@ -40,9 +41,10 @@ public struct LogRebuild: Sendable {
     /// The period in which the follower delays its fetches in order to stay out of the ISR.
     private struct Delay {
         let start: Instant
-        /// The follower's log end offset at `start`.
+        /// The follower's log end offset when it began to delay its fetches.
         let logEnd: Offset
-        /// The last time at which the leader was known to have committed no record at or above `logEnd`.
+        /// The last time at which a response of the leader showed that the high watermark had not passed `logEnd`.
+        /// Until that time, the leader had committed no record that the follower lacks.
         var leaderIdleAt: Instant
 
         var end: Instant { min(start + isrDelayMax, leaderIdleAt + unreplicatedTimeMax) }
@@ -94,8 +96,8 @@ public struct LogRebuild: Sendable {
 
     // MARK: The ISR
 
-    /// Records a response of the leader. The high watermark never passes the log end offset of an ISR member, so a
-    /// higher value proves that the follower is outside the ISR.
+    /// Processes the high watermark in a response of the leader. The high watermark never passes the log end offset of
+    /// an ISR member, so a high watermark above `logEnd` proves that this follower is outside the ISR.
     ///
     /// - Parameter logEnd: The follower's log end offset before it appends the records of the response.
     public mutating func leaderResponded(highWatermark: Offset, logEnd: Offset, now: Instant) {
@@ -112,7 +114,8 @@ public struct LogRebuild: Sendable {
     /// - Parameter isNeededInISR: True if the partition rejects writes until another replica joins the ISR, or if the
     ///   leader is the only member of the ISR.
     /// - Parameter lacksRecords: True if the follower is outside the ISR and has damaged or unreliable records. A fetch
-    ///   would acknowledge these records, so the follower waits unless something prevents the rebuild of its log.
+    ///   at the high watermark would acknowledge these records. The follower therefore delays that fetch until its log
+    ///   is rebuilt, unless an `obstacle` prevents the rebuild.
     public mutating func admitFetch(
         from logEnd: Offset, isNeededInISR: Bool, lacksRecords: Bool = false, now: Instant
     ) -> Bool {
@@ -130,7 +133,7 @@ public struct LogRebuild: Sendable {
     // MARK: Attempts
 
     /// Returns true if an attempt to rebuild the log should start now. The follower's current log must first catch up
-    /// with the leader, so that the two logs do not compete for bandwidth.
+    /// with the leader, so that the fetches for the current log and for the new log do not compete for bandwidth.
     public func isAttemptDue(logEnd: Offset, now: Instant) -> Bool {
         replacement == nil && now >= retryAt && logEnd >= leaderHighWatermark ?? .zero
     }

@@ -26,8 +26,8 @@ public struct LogReplacement: Equatable, Sendable {
         /// Copy the remaining records from the follower's current log to the new log, sync the new log, and swap the
         /// two logs.
         case finish
-        /// Discard the new log. The copy has paused for so long that the leader may have removed tombstones that the
-        /// new log needs.
+        /// Discard the new log. Reading from the leader has paused for so long that the leader may have removed
+        /// tombstones that the new log needs.
         case abandon
     }
 
@@ -45,7 +45,7 @@ public struct LogReplacement: Equatable, Sendable {
     /// The offset below which the new log has all of the leader's batches.
     private var copiedEnd = Offset.zero
     /// The offset that the follower's current log must reach before its records are copied to the new log. The value is
-    /// the highest high watermark in the leader's responses for the new log.
+    /// the maximum of the high watermarks that the leader has returned together with batches for the new log.
     private var requiredLogEnd = Offset.zero
     private var progress: LogCopy
 
@@ -67,10 +67,12 @@ public struct LogReplacement: Equatable, Sendable {
         return .releaseLeader
     }
 
-    /// Records that the leader has found no divergence in the follower's log.
+    /// Records that the leader has found no divergence in the follower's log, and sets the offset below which the new
+    /// log is copied from the leader.
     ///
-    /// - Parameter isCompactedAboveHighWatermark: True if the follower's log may have offset gaps at or above the
-    ///   leader's high watermark. The high watermark of a leader that has just restarted can be that low.
+    /// - Parameter isCompactedAboveHighWatermark: True if compaction may have left offset gaps in the follower's log at
+    ///   or above the leader's high watermark. That can happen because a leader that has just restarted can have a low
+    ///   high watermark.
     public mutating func matchedLeader(
         highWatermark: Offset, logEnd: Offset, isCompactedAboveHighWatermark: Bool
     ) {
@@ -87,20 +89,20 @@ public struct LogReplacement: Equatable, Sendable {
         copiedEnd = max(copiedEnd, min(end, leaderSectionEnd))
         requiredLogEnd = max(requiredLogEnd, highWatermark)
         // Do not count a response as progress after a long pause. The leader may have removed tombstones during the
-        // pause, so the attempt must stay invalid.
+        // pause, so this attempt to build the new log must still be abandoned.
         guard progress.isUninterrupted(deleteRetention: .zero, now: now) else { return }
         progress.advanced(to: copiedEnd, now: now)
     }
 
-    /// Records that a read from the leader has failed. The attempt returns to the divergence check, whose response
-    /// provides the leader's current log start offset.
+    /// Records that a read from the leader has failed. The next step is to check again with the leader whether the log
+    /// has diverged. The response to that check provides the leader's current log start offset.
     public mutating func readFailed() {
         if phase == .reading { phase = .comparing }
     }
 
     /// Extends the range that is copied from the leader up to `end`, because the follower's own records below `end`
-    /// must be replaced too. Returns false if the leader was already informed that the copy is complete. The caller
-    /// must then discard the new log.
+    /// must be replaced too. Returns false if the follower has already informed the leader that it needs no further
+    /// batches for the new log. The caller must then discard the new log.
     public mutating func extendLeaderSection(to end: Offset) -> Bool {
         guard end > leaderSectionEnd else { return true }
         guard phase != .released else { return false }

@@ -21,13 +21,14 @@ public enum RemovalReason: Equatable, Sendable {
     /// The leader has reported that this log diverges from the leader's log, so the records after the divergence must
     /// be truncated (KIP-595).
     case diverged(PartitionLeadership, mayBeCommitted: Bool)
-    /// The leader's log does not continue this log, so the follower discards its log and restarts at an offset that the
-    /// leader has returned.
+    /// The follower cannot continue fetching from the end of its log, because its log lies outside the leader's log.
+    /// The follower discards its log, and starts an empty log at an offset that the leader has returned.
     case outsideLeaderLog(PartitionLeadership, mayBeCommitted: Bool)
     /// The leader has returned this log start offset, so the follower deletes the records below it.
     case leaderLogStart(PartitionLeadership, Offset)
     /// The replica was elected leader, but tiered storage shows that a former leader's log had reached the offset
-    /// `end`. The local log therefore restarts at that offset.
+    /// `end`, beyond this replica's log. The replica therefore discards its local log, and starts an empty log at
+    /// `end`.
     case behindRemoteLog(end: Offset, mayBeCommitted: Bool)
     /// The committed metadata of a cluster mirror requires the log to be truncated at this offset, for example in a
     /// failover.
@@ -38,8 +39,8 @@ public enum RemovalReason: Equatable, Sendable {
     /// The records have exceeded the topic's retention, or the source cluster of a mirrored topic has deleted the
     /// records.
     case retention
-    /// Tiered storage has ended for the topic. Either the topic has no remote segments, or its config permits their
-    /// deletion (KIP-950).
+    /// Tiered storage was disabled for the topic. Either the topic has no remote segments, or its config permits the
+    /// deletion of these segments (KIP-950).
     case tieringEnded
     /// The records below this offset are in verified remote segments, so their local copies may be deleted.
     case uploaded(below: Offset)
@@ -48,24 +49,27 @@ public enum RemovalReason: Equatable, Sendable {
     case repair
     /// A move between log directories replaces the log with a synced copy that ends at the offset `end`.
     case moved(end: Offset)
-    /// A rebuild replaces the log with a synced new log that has the leader's batches and ends at the offset `end`.
+    /// The follower has rebuilt its log from the leader's batches, and replaces its old log with the new log. The new
+    /// log is synced to disk and ends at the offset `end`.
     case rebuilt(PartitionLeadership, end: Offset)
     /// The committed metadata has deleted the topic, or has reassigned the replica.
     case unassigned
     /// The metadata does not assign the log to this broker, but no metadata record shows that the replica was removed.
     case stray
-    /// A field of a batch header contradicts the manifest, the neighboring batches or the metadata, and is corrected.
-    /// The batch keeps its records.
+    /// A corrupt field of a batch header is corrected, and the batch keeps its records. The field contradicts the
+    /// segment's manifest, the neighboring batches or the metadata.
     case headerRepair
-    /// Recovery has found invalid bytes that a power loss explains, and no evidence that they were ever durable.
+    /// Log recovery has found invalid bytes that can result from a write which a power loss interrupted. There is no
+    /// evidence that these bytes were ever durable.
     case tornWrite(hasValidBatches: Bool)
     /// Recovery has found corrupt bytes, or has found that the log lacks records that may have been durable.
     case corruption
     /// Recovery has found segments below the log's start, whose deletion a crash has interrupted.
     case interruptedDeletion(below: Offset)
-    /// The log is the old log of a rebuild, and a crash has interrupted its move to the set-aside store.
+    /// A rebuild has replaced this log with a new log. A crash then interrupted the move of this old log to the
+    /// set-aside store, where the broker keeps removed records.
     case interruptedRebuild
-    /// The log has no topic ID, so it cannot be assigned to a topic.
+    /// The log on disk has no topic ID, so the broker cannot determine which topic the log belongs to.
     case missingTopicID
     /// An operator has accepted the loss of the records with an offline command.
     case acceptedLoss
@@ -100,9 +104,11 @@ public struct DecidedRemoval: Equatable, Sendable {
 public struct RemovalPolicy: Sendable {
     public enum Decision: Equatable, Sendable {
         case delete
-        /// The records leave the log, but must be moved to the set-aside store, from which an operator can export them.
+        /// The records are removed from the log, but must be kept on disk in the set-aside store, from which an
+        /// operator can export them.
         case setAside
-        /// The records must stay, because a quorum recovery is not confirmed (docs/design/quorum.md).
+        /// The records must stay for now. Deletions are suspended after a recovery of the metadata quorum, until an
+        /// operator confirms that recovery (docs/design/quorum.md).
         case postpone
         /// The records must stay, because the reason for the removal comes from an outdated leader or does not cover
         /// these offsets.
@@ -116,7 +122,7 @@ public struct RemovalPolicy: Sendable {
     private let isDeletionHeld: Bool
     private let isSetAsideEnabled: Bool
 
-    /// Creates the rules for the current state of a replica.
+    /// Creates the rules for removing records from a replica, given the replica's current state.
     ///
     /// - Parameter followed: The leader and the leader epoch that the replica follows, or nil if the replica is not a
     ///   follower.
@@ -130,8 +136,9 @@ public struct RemovalPolicy: Sendable {
         self.isSetAsideEnabled = isSetAsideEnabled
     }
 
-    /// Decides whether the records at `offsets` are deleted, set aside or kept, given the reason for their removal.
-    /// Call this method before the log changes.
+    /// Decides what happens to the records at `offsets`, given the reason for their removal. The records are deleted,
+    /// moved to the set-aside store for an operator to export, or left in the log. Call this method before the log
+    /// changes.
     ///
     /// - Parameters:
     ///   - offsets: The offsets of the records, or nil if the offsets are unknown.
@@ -149,10 +156,11 @@ public struct RemovalPolicy: Sendable {
         return decision
     }
 
-    /// Decides on a removal by log recovery or by an offline command. Returns true if the records must be set aside.
+    /// Decides what happens to records that log recovery or an offline command removes. Returns true if the records
+    /// must be kept in the set-aside store instead of being deleted.
     ///
-    /// These callers have no leader and no metadata, and cannot continue without the removal. A refusal therefore shows
-    /// a bug in the caller, and ends the process before the log changes.
+    /// These callers have no leader and no metadata, and cannot continue without the removal. If the policy refuses the
+    /// removal, the caller has a bug, and this method ends the process before the log changes.
     @discardableResult
     public static func decideInRecovery(
         on offsets: Range<Offset>?, in partition: TopicPartition, _ reason: RemovalReason,
@@ -177,9 +185,9 @@ public struct RemovalPolicy: Sendable {
             // then set aside instead of deleted.
             return isDeletionHeld || isSetAsideEnabled && mayBeCommitted ? .setAside : .delete
         case .mirrorCut, .rebuilt:
-            // Set the records aside, because a follower cannot rule out that its leader lacks records. The leader may
-            // run Apache Kafka, an operator may have accepted a loss on the leader, or a metadata snapshot may hide an
-            // unclean election.
+            // Keep the removed records in the set-aside store, because a follower cannot rule out that its leader lacks
+            // records. The leader may run Apache Kafka, an operator may have accepted a data loss on the leader, or a
+            // metadata snapshot may hide an unclean election.
             return isDeletionHeld || isSetAsideEnabled ? .setAside : .delete
         case .retention, .uploaded, .compaction: return isDeletionHeld ? .postpone : .delete
         case .leaderLogStart, .deleteRecords, .tieringEnded, .repair, .moved, .headerRepair,

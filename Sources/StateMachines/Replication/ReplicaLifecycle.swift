@@ -2,8 +2,9 @@
 /// between log directories or a rebuild may start. It also decides whether the log accepts appends during these
 /// operations.
 ///
-/// A replica replaces its records in one way: it builds a replacement beside its log, and swaps the logs when the
-/// replacement is complete. A move between log directories and a `LogRebuild` differ only in their `Source`.
+/// A move between log directories and a rebuild (`LogRebuild`) work in the same way. The replica builds a new log
+/// beside its current log, and swaps the two logs when the new log is complete. The two operations differ only in where
+/// the new log's records come from (`Source`).
 ///
 /// Invariant: the log is never truncated and swapped at the same time. A truncation takes priority until the swap has
 /// begun.
@@ -27,8 +28,8 @@ public struct ReplicaLifecycle: Equatable, Sendable {
         case building(Source)
         /// The new log is about to replace the current log. Appends wait for the final sync of the new log.
         case swapping(Source)
-        /// A truncation is in progress. The log is still unchanged, and the follower does not fetch while the broker
-        /// copies the affected records to the set-aside store.
+        /// A truncation is in progress. The broker first saves the records to be truncated in the set-aside store, from
+        /// which an operator can export them. During that time, the log is unchanged and the follower does not fetch.
         case truncating(whileBuilding: Source?)
     }
 
@@ -55,8 +56,9 @@ public struct ReplicaLifecycle: Equatable, Sendable {
     // MARK: Replacements
 
     /// Returns true if a rebuild of the log from the leader may start now. A rebuild normally waits until a move
-    /// between log directories has ended. If the log is damaged, the move cannot end. The caller must then discard the
-    /// move's copy, and rebuild the log in the move's target directory.
+    /// between log directories has completed. The move of a damaged log cannot complete, so the rebuild does not wait.
+    /// The caller must then discard the partly copied log of the move, and rebuild the log in the move's target
+    /// directory.
     public func mayStartRebuild(isLogDamaged: Bool) -> Bool {
         state == .serving || state == .building(.ownLog) && isLogDamaged
     }
@@ -66,8 +68,8 @@ public struct ReplicaLifecycle: Equatable, Sendable {
         state = isTruncating ? .truncating(whileBuilding: source) : .building(source)
     }
 
-    /// Blocks appends, so that the new log can replace the current log. Returns false, and changes nothing, if the swap
-    /// cannot begin now, for example because a truncation is in progress.
+    /// Blocks appends, so that the newly built log can replace the current log. Returns false, and changes nothing, if
+    /// the log cannot be replaced now, for example because a truncation is in progress.
     public mutating func beginSwap() -> Bool {
         guard case .building(let source) = state else { return false }
         state = .swapping(source)
@@ -87,8 +89,8 @@ public struct ReplicaLifecycle: Equatable, Sendable {
 
     // MARK: Truncations
 
-    /// Marks the start of a truncation, during which the broker sets the truncated records aside. No swap and no other
-    /// truncation may be in progress.
+    /// Marks the start of a truncation, during which the broker saves the records to be truncated in the set-aside
+    /// store. No other truncation may be in progress, and a new log must not be in the process of replacing this log.
     public mutating func truncationStarted() {
         precondition(!isPaused, "a truncation must wait for a swap and for another truncation")
         state = .truncating(whileBuilding: source)

@@ -38,9 +38,9 @@ public struct SlowReplica: Hashable, Sendable, CustomStringConvertible {
     public let latency: Duration
     /// The acknowledgement latency of the other replicas, at the time when `latency` was measured.
     public let reference: Duration
-    /// True if this log directory became slow just after another slow leader had transferred its leaderships and
-    /// recovered. The load of these partitions is then the likely cause, so a further leadership transfer would not
-    /// help.
+    /// True if this log directory became slow just after another slow broker had given up its partition leaderships and
+    /// then recovered. The load of the transferred partitions is then the likely cause, so transferring their
+    /// leadership again would not help.
     public let followsLeadership: Bool
 
     public var description: String {

@@ -31,15 +31,17 @@ public struct SlowReplicaDetector: Sendable {
     static let detectionTime = Duration.seconds(10)
     static let holdTimeMin = Duration.seconds(20)
     static let holdTimeMax = Duration.seconds(320)
-    /// How long a log directory must stay healthy before its hold time returns to `holdTimeMin`. The hold time is the
-    /// time without high latencies after which a slow directory counts as healthy again.
+    /// How long a log directory must stay healthy before its *hold time* is reset to `holdTimeMin`. The hold time is
+    /// how long a slow directory must have normal latencies before it counts as healthy again. The hold time doubles
+    /// each time the directory becomes slow again.
     static let relapseWindow = Duration.seconds(600)
     /// The amount by which a log directory's score rises after an interval with abnormally high latency. The score
     /// falls by one after a normal interval. The score therefore grows if more than a quarter of the intervals are
     /// abnormal.
     private static let outlierScore = 3
-    /// The minimum score at which a high latency counts as persistent. With a lower score, a log directory does not
-    /// become slow, and a slow directory does not stay slow for longer.
+    /// The minimum score at which a log directory's high latency counts as persistent. The score rises after each
+    /// interval with abnormally high latency. Below this score, such an interval neither marks the directory as slow
+    /// nor extends the time for which it counts as slow.
     private static let persistentScore = 3 * outlierScore
     private static let scoreMax = 4 * outlierScore
 
@@ -60,7 +62,8 @@ public struct SlowReplicaDetector: Sendable {
     }
 
     /// The lowest latency that a follower has sustained for two consecutive measurements. A single measurement can be
-    /// too low, because a pipelined Fetch request restarts the follower's timer.
+    /// too low, because a pipelined Fetch request restarts the timer with which the leader measures the follower's
+    /// latency.
     private struct Baseline {
         var latest: Duration
         /// The lowest latency that the follower has sustained, or nil until the follower has been measured twice.
@@ -79,17 +82,19 @@ public struct SlowReplicaDetector: Sendable {
         var holdTime = SlowReplicaDetector.holdTimeMin
         /// The time at which the log directory last stopped counting as slow.
         var recoveredAt: Instant?
-        /// The time at which the broker that has this log directory last reported that it is slow as a leader.
+        /// The last time at which this log directory's own broker reported that the directory is slow in the partitions
+        /// that the broker leads.
         var confirmedAt: Instant?
         var followsLeadership = false
         var cause = SlowReplica.Cause.link
         var latency = Duration.zero
         var reference = Duration.zero
-        /// In the current interval, the number of partitions in which this log directory was abnormally slow, minus the
-        /// number in which it was normal. The value is nil if no partition was measured.
+        /// The number of partitions in which this log directory was abnormally slow during the current interval, minus
+        /// the number of partitions in which it was normal. The value is nil if no partition was measured.
         ///
-        /// `unsyncedVotes` counts the partitions that acknowledge without a sync. These partitions do not test the
-        /// disk, so they count only if `syncedVotes` is nil.
+        /// `syncedVotes` covers the partitions whose replicas sync records to disk before they acknowledge them.
+        /// `unsyncedVotes` covers the other partitions. Their latency does not depend on the disk's syncs, so
+        /// `unsyncedVotes` is used only if `syncedVotes` is nil.
         var syncedVotes: Int?
         var unsyncedVotes: Int?
     }
@@ -103,8 +108,9 @@ public struct SlowReplicaDetector: Sendable {
     private var slowSyncs: (current: Set<ReplicaLocation>, previous: Set<ReplicaLocation>) = (
         [], []
     )
-    /// For each leader that another broker has found to be slow, the latency of healthy replicas as that other broker
-    /// has measured it. The values cover the current interval and the previous interval.
+    /// The latencies of healthy replicas that other brokers have reported in the current and in the previous interval.
+    /// Each key is a leader that the reporting broker has found to be slow. The detector compares that leader's latency
+    /// with the reported value.
     private var references: (current: [BrokerID: Duration], previous: [BrokerID: Duration]) = (
         [:], [:]
     )
@@ -153,8 +159,9 @@ public struct SlowReplicaDetector: Sendable {
         }
     }
 
-    /// Returns true if a replica's high latency is explained by its distance from the leader. That is the case if the
-    /// replica is in another rack, has reported no slow syncs, and has never been much faster.
+    /// Returns true if a replica's high latency is explained by its network distance from the leader. That is the case
+    /// if the replica is in another rack, has reported no slow disk syncs, and has never sustained a much lower
+    /// latency.
     private func isExplainedByDistance(_ sample: Sample) -> Bool {
         let location = sample.location
         guard sample.isInOtherRack, !slowSyncs.current.contains(location),
@@ -164,7 +171,8 @@ public struct SlowReplicaDetector: Sendable {
         return sample.reading.latency < baseline * Self.outlierFactor
     }
 
-    /// Attributes the latency of `location` to its disk, because a sync of the directory at `path` was slow.
+    /// Records that a broker has reported a slow sync of its log directory `location`, whose path is `path`. A high
+    /// latency of that directory is then attributed to the disk instead of the network.
     public mutating func slowSyncReported(at location: ReplicaLocation, path: String) {
         slowSyncs.current.insert(location)
         histories[location]?.cause = .disk(path: path)
@@ -175,9 +183,9 @@ public struct SlowReplicaDetector: Sendable {
         references.current[leader] = latency
     }
 
-    /// Marks a follower's log directory as slow, because the follower's broker has found its own disk to be slow in the
-    /// partitions that it leads. Otherwise that broker would rejoin the ISR right after it has transferred its
-    /// leadership.
+    /// Marks a follower's log directory as slow, because the follower's broker has reported that its own disk is slow
+    /// in the partitions that it leads. Without this mark, the slow broker would rejoin the ISR of a partition right
+    /// after handing over that partition's leadership.
     public mutating func slowDiskConfirmed(
         at location: ReplicaLocation, path: String, latency: Duration, reference: Duration,
         now: Instant

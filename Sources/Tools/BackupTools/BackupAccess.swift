@@ -129,7 +129,8 @@ package struct BackupAccess: Sendable {
     ///
     /// - Parameters:
     ///   - readsRecords: Whether to read all records, so that the check also finds corrupt objects.
-    ///   - starts: The first offset that the restore reads from the backup, if earlier records stay in tiered storage.
+    ///   - starts: For each partition whose earlier records stay in tiered storage, the first offset that the restore
+    ///     reads from the backup.
     func verdict(
         on source: LocatedPoint, readsRecords: Bool, starts: [LogID: Offset] = [:],
         _ output: ToolOutput
@@ -147,13 +148,13 @@ package struct BackupAccess: Sendable {
         }
     }
 
-    /// Throws if the restore would lose records of a topic that the pattern of `--accept-loss` does not match.
+    /// Throws if the restore would lose records of a topic, unless the topic matches the pattern of `--accept-loss`.
     ///
-    /// - Parameter outcome: The beginning of the error's sentence, such as "Nothing was restored".
+    /// - Parameter outcome: The first words of the error message, such as "Nothing was restored".
     func requireAcceptance(
         of verdict: RestoreVerdict, _ arguments: Arguments, outcome: String = "Nothing was restored"
     ) async throws(ToolFailure) {
-        // Losses that are not attributed to a topic have an empty topic name, which the pattern `.*` matches.
+        // A loss whose topic is unknown is listed under an empty topic name. The pattern `.*` matches that name.
         let names = verdict.topicsWithLosses
         let rejected = Set(names).subtracting(try Self.accepted(among: names, arguments))
         guard !rejected.isEmpty else { return }

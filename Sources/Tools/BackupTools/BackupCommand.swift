@@ -118,8 +118,8 @@ package enum BackupCommand: Tool {
             verdict.print(to: output, isQuick: isQuick)
         }
         try await backup.requireAcceptance(of: verdict, arguments, outcome: verdictOutcome)
-        // Fail if this backup chain or a later chain is damaged, because an unreadable object at its end may contain
-        // the newest restore point.
+        // Fail if this backup chain or a later chain is damaged, because the newest restore point may be in an
+        // unreadable object at the end of the damaged chain.
         return damagedChain < chain.number ? ExitCode.success : ExitCode.failure
     }
 

@@ -12,8 +12,8 @@ internal import TextFormats
 final class BackupMonitor: Sendable {
     private struct State {
         var newestPointTime: Timestamp?
-        /// The time of the newest restore point on the monotonic clock, or the start of the process if there is no
-        /// restore point yet.
+        /// The instant on the monotonic clock from which the backup's age is measured. It is the time of the newest
+        /// restore point, or the start of the process if there is no restore point yet.
         var ageOrigin = SystemClock.monotonic()
         var partitionCount = 0
         var omissions: [String] = []

@@ -24,11 +24,11 @@ package struct ClusterRestore: Sendable {
     /// The cluster ID that the user has specified for the new cluster, or nil to use the ID that the restore generates.
     package var chosenClusterID: String?
 
-    /// Finds the restore point that `arguments` select, and plans the new cluster. Call `checkPoint()` before a node
-    /// is restored.
+    /// Finds the restore point that `arguments` select, and plans the new cluster. Call `checkPoint()` before a node is
+    /// restored.
     ///
-    /// - Parameter bucket: The bucket in which the uploaded records of tiered topics stay, or nil to restore all
-    ///   records to the disks.
+    /// - Parameter bucket: The original cluster's tiered storage bucket. The restore leaves the uploaded records of
+    ///   tiered topics in that bucket. Pass nil to restore all records to the disks.
     package init(
         url: String, brokers: Set<BrokerID>, replicationFactor: Int? = nil,
         attaching bucket: Bucket? = nil,
@@ -61,8 +61,8 @@ package struct ClusterRestore: Sendable {
     }
 
     /// Reads the restore point, and prints which records a restore would recover or lose. Throws if records would be
-    /// lost and `--accept-loss` does not cover them. The check covers the partitions of all nodes, so that every node
-    /// reaches the same decision.
+    /// lost and `--accept-loss` does not cover them. The check covers the partitions of all nodes, so that the restore
+    /// either proceeds on every node or stops on every node.
     package func checkPoint() async throws(ToolFailure) {
         let isQuick = arguments.has(BackupAccess.quickFlag.name)
         let verdict = try await backup.verdict(
@@ -89,8 +89,9 @@ package struct ClusterRestore: Sendable {
     /// The ID of the new cluster.
     package var clusterID: String { chosenClusterID ?? plan.clusterID }
 
-    /// Whether the user has specified the new cluster's ID. Nodes that were restored from different restore points or
-    /// with different replica placements then have the same cluster ID, so the ID does not make them reject each other.
+    /// Whether the user has specified the new cluster's ID. A generated ID depends on the restore point and the replica
+    /// placement, so nodes that were restored differently reject each other. A specified ID does not provide that
+    /// protection.
     var hasChosenClusterID: Bool { clusterID != plan.clusterID }
 
     /// The first records of the new cluster's metadata log.
@@ -107,7 +108,8 @@ package struct ClusterRestore: Sendable {
 
     package var time: Timestamp { source.point.time }
 
-    /// Throws unless the node's directories can receive the restore. Changes nothing.
+    /// Checks that the backup can be restored into the node's directories, and throws otherwise. Returns the prepared
+    /// restore of the node, and changes nothing on disk.
     @discardableResult
     func prepare(
         _ formatter: StorageFormatter, _ logDirectories: [String]

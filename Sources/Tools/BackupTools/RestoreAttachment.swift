@@ -111,10 +111,10 @@ struct RestoreAttachment: Sendable {
 
     // MARK: Selecting the segments
 
-    /// The remote segments that cover a partition from its log start offset on, without a gap.
+    /// The oldest part of a partition's log, which remote segments cover without a gap from the log start offset on.
     private struct RemotePrefix {
         let size: Int64
-        /// The manifest of the last segment.
+        /// The manifest of the last of these remote segments.
         let manifest: SegmentManifest
         /// The offset, the leader epochs and the producer state at the end of the last remote segment.
         let state: LogContinuation
@@ -144,7 +144,8 @@ struct RestoreAttachment: Sendable {
             try reportDamage(error)
             return nil
         }
-        // After an unclean election, the bucket can have segments that do not belong to the log.
+        // After an unclean election, the bucket can have segments that do not belong to the partition's log.
+        // `RemoteLog` uses the leader epochs to ignore these segments.
         let log = RemoteLog(
             RemoteSegmentList(topic: partition.log.partition.topic, uploaded: segments),
             epochs: state.epochs.map { EpochStart($0.epoch, at: $0.startOffset) },
@@ -168,7 +169,8 @@ struct RestoreAttachment: Sendable {
             $0.readIndex(.producerSnapshot, of: manifest, completion: $1)
         }
         do throws(LogError) {
-            // No producer expires here. The brokers apply their own expiration time when they load the log.
+            // Pass the time zero, so that no producer state expires here. The brokers apply their own producer
+            // expiration time when they load the log.
             let state = try LogContinuation(
                 at: segment.metadata.offsets.upperBound, leaderEpochs: epochs,
                 producerSnapshot: producers, producerExpiration: .hours(1), now: Timestamp(0))
@@ -178,7 +180,8 @@ struct RestoreAttachment: Sendable {
         }
     }
 
-    /// Adds a damaged object to the report. Throws if the error has another cause, such as an outage of the store.
+    /// Adds a warning about a damaged object in the bucket to the report. Throws if `error` has a cause other than
+    /// damage, such as an outage of the object store.
     private mutating func reportDamage(_ error: RemoteStorageError) throws(ToolFailure) {
         guard error.isDamage else {
             throw .failed(
@@ -222,8 +225,8 @@ struct RestoreAttachment: Sendable {
         in bucket: Bucket
     ) async -> Result<Bool, RemoteStorageError> {
         let batch: SharedBytes
-        // Treat invalid backup data as a mismatch here. The restore reports the error later, when it writes that data
-        // to disk.
+        // If the backup's batch is invalid, report only that it does not match the remote segment. The restore reports
+        // the error later, when it writes that batch to disk.
         do { batch = try chunk.batches(in: offsets) } catch { return .success(false) }
         let size = manifest.segmentSize
         guard !batch.isEmpty, batch.count <= size else { return .success(false) }

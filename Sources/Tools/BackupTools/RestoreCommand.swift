@@ -94,7 +94,7 @@ package enum RestoreCommand: Tool {
             try await restore.printPlan(formatter, logDirectories: logDirectories)
             return ExitCode.success
         }
-        // Check the directories first, because checking the restore point can take hours.
+        // Check the node's directories first to fail early, because checking the restore point can take hours.
         try restore.prepare(formatter, logDirectories)
         try await restore.checkPoint()
         try await restore.restoreNode(formatter, logDirectories: logDirectories)
@@ -108,9 +108,9 @@ package enum RestoreCommand: Tool {
         return ExitCode.success
     }
 
-    /// Throws unless `--time` is the exact time of the restore point. Without `--time`, each node would restore the
-    /// point that is the newest at that moment. With an explicit `--cluster-id`, the nodes would detect the difference
-    /// only after they have started.
+    /// Throws unless `--time` is the exact time of the restore point, which ensures that all nodes restore the same
+    /// point. Without `--time`, each node would restore the point that is the newest when its restore runs. With an
+    /// explicit `--cluster-id`, the nodes would detect that their restore points differ only after they have started.
     private static func requireExactTime(of restore: ClusterRestore, _ arguments: Arguments)
         throws(ToolFailure)
     {

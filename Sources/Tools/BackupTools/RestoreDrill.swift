@@ -110,7 +110,8 @@ struct RestoreDrill {
         return differences + (try await compareGroups(of: point, in: restored))
     }
 
-    /// Compares the partitions of one topic. Returns the number of equal records, and the differences.
+    /// Compares the partitions of one topic in the restored cluster with the source cluster. Returns the number of
+    /// records that are equal in both clusters, and a description of each difference.
     private func compare(
         _ partitions: [RestorePoint.Partition], in restored: Side, with source: Side
     )
@@ -205,9 +206,10 @@ struct RestoreDrill {
 /// point.
 private struct RecordComparison {
     private(set) var equalCount: Int64 = 0
-    /// The first offset at which the restored log lacks a record of the source, or has another record.
+    /// The first offset at which a record of the source cluster is missing or different in the restored log.
     private(set) var firstDifference: Offset?
-    /// The last offset at which only the restored log has a record. The source may have compacted or deleted it.
+    /// The last offset at which the restored log has a record that the source cluster lacks. The source cluster may
+    /// have removed that record by compaction or deletion.
     private(set) var lastExtra: Offset?
 
     init(restored: BoundedReader, source: BoundedReader) async throws(ToolFailure) {

@@ -11,14 +11,14 @@ internal import ToolKit
 /// One topic that is restored into a running cluster. This type describes the topic's content in the restore point, and
 /// creates and configures the new topic.
 struct RestoredTopic {
-    /// The minimum `max.message.bytes` of the topic while it is being restored. The limit must allow the topic's
-    /// largest record.
+    /// The base value of the topic's `max.message.bytes` while the topic is being restored. The value must be large
+    /// enough for the topic's largest record.
     private static let recordBytesMax: Int64 = 64 << 20
     private static let sizeLimitKey = "max.message.bytes"
 
     let name: Identifier
     let target: Identifier
-    /// The partitions in ascending order.
+    /// The topic's partitions in the restore point, in ascending order of partition number.
     let partitions: [RestorePoint.Partition]
     /// The committed offsets of the consumer groups, by partition index and group ID.
     let groupOffsets: [Int32: [Identifier: GroupOffset]]
@@ -72,8 +72,9 @@ struct RestoredTopic {
 
     private var sizeLimit: String { String(Self.recordBytesMax + identity % 1_000_000) }
 
-    /// Returns the configs of the new topic while its records are being restored. With these configs, the topic accepts
-    /// and keeps every record. The exact value of `max.message.bytes` identifies this restore.
+    /// Returns the temporary configs that the new topic has while its records are being restored. With these configs,
+    /// the topic accepts and keeps every record. `max.message.bytes` gets a value that is specific to this restore, so
+    /// that `--resume` can recognize the topic.
     private func temporaryConfigs(keepsOffsets: Bool, liftsTimestampLimits: Bool = true)
         -> [(key: String, value: String)]
     {
@@ -96,9 +97,10 @@ struct RestoredTopic {
                 + "interrupted restore has created it, pass --resume.")
     }
 
-    /// Creates the new topic, and returns whether the records can keep their offsets. Keeping the offsets needs the
-    /// config `restore.producer.id`, which Apache Kafka rejects. Kafka before 3.6 also rejects the configs that lift
-    /// the timestamp limits. The method retries without the rejected configs.
+    /// Creates the new topic, and returns true if the restored records can keep their original offsets. Keeping the
+    /// offsets needs the config `restore.producer.id`, which Apache Kafka rejects. Kafka before 3.6 also rejects the
+    /// configs that remove the limits on record timestamps. If the broker rejects a config, this method retries without
+    /// that config.
     func create(_ admin: Admin, replicationFactor: Int?) async throws(ToolFailure) -> Bool {
         let brokerCount = try await requireSuccess(await admin.describeCluster()).nodes.count
         let factor =
@@ -147,7 +149,8 @@ struct RestoredTopic {
     }
 
     /// Completes the restore of the topic. Sets the log start offsets, and replaces the temporary configs with the
-    /// topic's original configs, except for its retention. Other producers can write to the topic afterwards.
+    /// topic's original configs. The original retention configs are not restored. Other producers can write to the
+    /// topic afterwards.
     func finish(_ admin: Admin, keepsOffsets: Bool) async throws(ToolFailure) {
         let starts = partitions.filter { keepsOffsets && $0.cut.offsets.lowerBound > .zero }.map {
             (

@@ -14,14 +14,15 @@ struct TopicWriter {
         let partition: TopicPartition
         let keepsOffsets: Bool
         var rewriter: PartitionRewriter
-        /// The last record in the target partition when an interrupted restore is resumed without preserving offsets.
-        /// The writer must compare this record with the backup, because another producer may have written to the topic.
+        /// The last record in the target partition, until the writer has compared that record with the backup. The
+        /// value is set only when an interrupted restore that does not preserve offsets is resumed. The comparison is
+        /// needed because another producer may have written to the topic.
         var unchecked: ConsumerRecord?
     }
 
     private static let pendingBytesMax = 16 << 20
-    /// The estimated memory overhead of one chunk of backup data beyond its records. A chunk keeps a part of a larger
-    /// download in memory.
+    /// The estimated memory that one chunk of backup data uses in addition to its records. A chunk refers to a buffer
+    /// of a larger download, and keeps part of that download in memory.
     private static let chunkOverheadBytes = 16 << 10
     /// The estimated memory overhead of one record beyond its key, value and headers.
     private static let recordOverheadBytes = 100
@@ -39,7 +40,7 @@ struct TopicWriter {
         .failed("The restore has stopped: \(cause) Continue it with --resume and the same --time.")
     }
 
-    /// Adds the partitions of a topic.
+    /// Registers the partitions of a topic with this writer, so that the writer can restore their records.
     ///
     /// - Parameter ends: The end offsets that an interrupted restore has reached.
     mutating func begin(
@@ -58,7 +59,8 @@ struct TopicWriter {
         }
     }
 
-    /// Adds the committed batches of a chunk, and writes the collected records if they exceed the memory limit.
+    /// Buffers the committed batches from one chunk of backup data. Produces the buffered records to the cluster when
+    /// they exceed the memory limit.
     mutating func add(_ batches: [RecordBatchView], to log: LogID) async throws {
         pendingBytes += Self.chunkOverheadBytes
         for batch in batches {
@@ -85,7 +87,7 @@ struct TopicWriter {
         }
     }
 
-    /// Writes the remaining records.
+    /// Produces the records that are still buffered to the cluster.
     mutating func finish() async throws(ToolFailure) {
         let unchecked = targets.sorted { $0.key < $1.key }.compactMap(\.value.unchecked)
         if let written = unchecked.first { throw Self.difference(at: written) }

@@ -17,7 +17,8 @@ package struct StoredTopic {
 
     package let name: Identifier
     package let id: TopicID
-    /// The usable segments in the order of the listing, including the segments that are marked as deleted.
+    /// The topic's usable segments, in the order in which the bucket lists them. The segments that are marked as
+    /// deleted are included.
     package var segments: [Segment] = []
     /// One message for each segment that has a manifest but is damaged.
     package var damage: [String] = []
@@ -30,9 +31,9 @@ package struct StoredTopic {
     /// One message for each segment that is marked as deleted and still has a manifest, but is damaged.
     package var damageOfDeletedSegments: [String] = []
 
-    /// True if the bucket appears to have lost segment manifests, as after an incomplete copy of the bucket. This is
-    /// the case if segments without a manifest have offsets that no intact segment covers. One interrupted upload at
-    /// the end of a partition does not count.
+    /// True if the bucket appears to have lost segment manifests, as after an incomplete copy of the bucket. That is
+    /// the case if a segment has no manifest and no intact segment covers its start offset. A single such segment at
+    /// the end of a partition is ignored, because an interrupted upload explains it.
     package var lacksManifests: Bool {
         let intact = Dictionary(grouping: segments, by: \.partition)
         return Dictionary(grouping: unfinished, by: \.partition).contains { partition, names in
@@ -45,7 +46,7 @@ package struct StoredTopic {
         }
     }
 
-    /// The number of partitions up to the highest partition that has any object.
+    /// The partition count that the bucket's objects imply: the highest partition number that has any object, plus one.
     package var partitionCount: Int32 {
         let highest = (segments.map(\.partition) + unfinished.map(\.partition)).max() ?? 0
         return Int32(clamping: Int(highest) + 1)
@@ -81,7 +82,8 @@ package struct StoredTopic {
     }
 
     /// Returns the segment after which the partition's log continues, which is the last segment of the highest leader
-    /// epoch. After an unclean election, that segment can end below a segment that the election has discarded.
+    /// epoch. This segment need not have the highest end offset, because a segment whose records an unclean election
+    /// has discarded can end later.
     package static func newest(among segments: [Segment]) -> Segment? {
         segments.max {
             ($0.metadata.lastEpoch, $0.metadata.endOffset) < (
@@ -98,7 +100,7 @@ package struct StoredTopic {
         }
     }
 
-    /// The lines that report the objects which are not part of an intact segment.
+    /// The lines of output that report damaged segments, conflicting segments, and objects without a manifest.
     package var findings: [String] {
         (damage + conflicts).map { "\(label): \($0)" }
             + unfinishedKeys.map {
@@ -143,7 +145,8 @@ extension Bucket {
                     if let damage = described.damage { topic.add(damage, of: segment) }
                 case .failure(let error)? where !error.isDamage:
                     throw .failed("The bucket cannot be read: \(error.description)")
-                // The objects of a deleted segment are removed one at a time, starting with the manifest.
+                // Ignore the missing manifest of a deleted segment. The segment's objects are removed one at a time,
+                // starting with the manifest.
                 case nil where segment.isDeleted: break
                 case .failure(let error)?: topic.add(error, of: segment)
                 case nil:
@@ -157,8 +160,10 @@ extension Bucket {
         return topics.sorted { $0.key < $1.key }.map(\.value)
     }
 
-    /// Returns `topic` without the segments that conflict with each other or with the segments in their partition's
-    /// remote log metadata, and lists these conflicts in the result (docs/design/tiered-storage.md).
+    /// Returns `topic` without its conflicting segments, and lists the conflicts in the result
+    /// (docs/design/tiered-storage.md). Two segments conflict if they have different records at the same offset and
+    /// leader epoch. Each segment is compared with the partition's other segments in the bucket and in the remote log
+    /// metadata.
     ///
     /// - Parameters:
     ///   - isCompared: Returns false for a segment that the caller does not use.

@@ -82,8 +82,8 @@ enum ConsoleCommand: Tool {
         } catch {
             throw .failed(error.description)
         }
-        // Fall back to the node setting of the same meaning in the client properties, because the console's messages
-        // refer to these settings.
+        // If a flag is absent, use the equivalent node setting from the client properties. These settings must work
+        // here too, because the console's messages refer to them.
         func values(_ flag: String, or setting: String) -> [String] {
             let listed = (properties[setting] ?? "").split { $0 == "," || $0 == " " }
             return arguments.has(flag) ? arguments.values(flag) : listed.map(String.init)

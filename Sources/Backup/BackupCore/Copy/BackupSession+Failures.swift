@@ -74,7 +74,8 @@ extension BackupSession {
         }
     }
 
-    /// Lists the partitions that were left out as unreadable in the state of the new restore point.
+    /// Stores the list of unread partitions in the `BackupState` of the new restore point. These are the partitions
+    /// that the backup has left out of the restore point because it could not read them.
     mutating func recordUnreadPartitions() {
         state.unreadPartitions = [:]
         for partition in includedPartitions { trackers[partition]?.failingSince = nil }

@@ -79,11 +79,12 @@ extension BackupSession {
         }
     }
 
-    /// Returns the index in `tracker.probes.checks` of the next check to send to the leader, or nil if no check can be
-    /// sent now. The log must have been copied up to its high watermark.
+    /// Returns the index in `tracker.probes.checks` of the next test fetch to send to the leader, or nil if no test can
+    /// run now. The backup must have copied the log up to its high watermark.
     ///
-    /// The comparison with an earlier copy of the partition is unnecessary if both copies end with the same batch. The
-    /// comparison must wait while the new copy lacks offsets that the earlier copy has.
+    /// One kind of test compares the leader's log with an earlier backup copy of the partition. That test is
+    /// unnecessary if the current copy ends with the same batch as the earlier copy. That test must also wait while the
+    /// current copy lacks offsets that the earlier copy has.
     func nextCheck(of tracker: LogTracker) -> Int? {
         guard attempt == nil else { return nil }
         return tracker.probes.checks.firstIndex { check in
@@ -153,8 +154,9 @@ extension BackupSession {
 
     // MARK: Gaps
 
-    /// Handles a fetch that has failed because the leader cannot serve the next offset to copy. Throws until the
-    /// fetches of that offset have failed for `gapDelay`, and then starts the search for the next readable offset.
+    /// Handles a fetch that has failed because the leader cannot serve the next offset to copy. The method throws an
+    /// error as long as that offset has been failing for less than `gapDelay`. After that time, the method starts a
+    /// search for the next readable offset.
     mutating func receiveFailure(of fetch: Fetch, cause: String, now: Timestamp) throws(BackupError)
     {
         let partition = fetch.partition
@@ -170,8 +172,8 @@ extension BackupSession {
             throw error
         }
         guard fetch.offset == tracker.progress.position else {
-            // Only the last copied batch is unreadable, so that batch cannot be compared with the leader's log.
-            // Continue to copy the log as if retention had deleted the batch.
+            // The failed fetch only requested the last copied batch again, to compare that batch with the leader's log.
+            // Skip the comparison, as if retention had deleted the batch, and continue to copy the log.
             trackers[partition]?.confirmedEpoch = fetch.leaderEpoch
             return
         }

@@ -60,8 +60,8 @@ package struct BackupSession {
     static let checkpointInterval: Int64 = 64
     /// Kafka's default of `delete.retention.ms`.
     private static let defaultTombstoneRetention = Duration.hours(24)
-    /// The largest lag of the backup at which the last known `delete.retention.ms` is still trusted. During a longer
-    /// lag, the config may have been lowered and raised again without the backup noticing.
+    /// If the backup lags behind a compacted log by at least this time, the backup assumes that it may have missed
+    /// tombstones. During such a lag, `delete.retention.ms` may have been lowered and raised again unnoticed.
     private static let unobservedTimeMax = Duration.minutes(5)
 
     /// The manifest of the newest backup object, without its list of chunks. Until the first object exists, the
@@ -378,12 +378,13 @@ package struct BackupSession {
             if settings.compactedTopics.contains(partition.topic) {
                 state.keySamples[id, default: KeySample()].add(read.batches)
             } else if settings.retention[partition.topic] == nil {
-                // The topic's configs have not been read yet, so the topic may still be compacted.
+                // The backup has not read the topic's configs yet, so the cleanup policy may be `compact`.
                 state.keySamples[id]?.add(read.batches)
             } else {
                 state.keySamples[id] = nil
             }
-            // Only `martlet restore --topic` and the schema registry choose their own producer IDs.
+            // Only `martlet restore --topic` and the schema registry choose their own producer IDs. Outside the
+            // registry's topic, such a producer ID therefore shows that a restore wrote the batch.
             if read.hasSelfAssignedProducer, partition.topic != SchemaIDs.topic {
                 state.retentionSummaries[id]?.isRestored = true
             }
@@ -419,8 +420,8 @@ package struct BackupSession {
 
     // MARK: Objects
 
-    /// Records that the objects up to `sequence` have been read back from the store, so that a restarted backup does
-    /// not have to verify these objects again first.
+    /// Records that the backup objects up to `sequence` have been read back from the object store and found intact.
+    /// After a restart, the backup can then begin its verification with the later objects.
     package mutating func markVerified(upTo sequence: Int64) { state.verifiedSequence = sequence }
 
     /// Returns the content of the backup chain's next object. The caller must store every object, in order.

@@ -62,8 +62,9 @@ extension BackupTimeline {
         do {
             configs = try old.state.settings.map(MetadataRecord.init(framed:)).topicConfigs
         } catch {
-            // Without the retention configs, the timeline reports each data loss forever. A restore from the previous
-            // restore point reports the damaged configs.
+            // The stored topic configs cannot be decoded, so continue without retention settings. The data losses found
+            // here then never expire. This method can ignore the error, because a restore from the previous restore
+            // point reports the damaged configs.
             configs = [:]
         }
         var events: [Event] = []
@@ -196,8 +197,8 @@ extension BackupTimeline {
 }
 
 extension BackupTimeline.Event {
-    /// Creates an event for records that were backed up in `copies` and that the cluster has since lost. The event's
-    /// period starts at the last restore point that has the oldest of these copies.
+    /// Creates an event for records that the source cluster has lost. `copies` are the earlier backup copies of the
+    /// affected partitions. The event's start time is the time of the last restore point that contains the oldest copy.
     fileprivate init(
         _ kind: Kind, of copies: [EarlierCopy], from old: WrittenPoint, to new: WrittenPoint
     ) {

@@ -59,15 +59,15 @@ struct CopyComparison {
             isSameChain && later.id != earlier && !evidence.repeatedLogs.contains(earlier)
         let isUnread = new.state.unreadPartitions[partition] != nil
         let gaps = new.state.gaps(of: later.id, within: offsets)
-        // The old backup chain keeps running until the new chain has its first restore point. That restore point can
-        // therefore end slightly before the old chain's last restore point. A shorter log proves a loss of records only
-        // if the new chain started to copy the log after the old chain's last restore point.
+        // The old backup chain keeps running until the new chain has its first restore point. A log can therefore be
+        // slightly shorter in the new chain's first restore point than in the old chain's last restore point. A shorter
+        // log proves a loss only if the new chain started to copy the log after the old chain's last point.
         let isLater = isSameChain || old.clockTime < later.log.startTime
         var (undecided, lost): ([EarlierCopy], EarlierCopy?) = ([], nil)
         for var copy in old.copies(of: earlier, replacedBy: later.id, inChain: new.chain) {
             if !hasDiverged, isUnread || copy.hasOffset(in: gaps) {
-                // Drop the offsets below the log start offset, because the `BackupTimeline` separately records their
-                // deletion.
+                // Exclude the offsets below the log start offset from the comparison, because the `BackupTimeline`
+                // records their deletion as a separate event.
                 copy.offsets = copy.offsets.clamped(to: offsets.lowerBound..<Offset(.max))
                 let isContained =
                     isUnread

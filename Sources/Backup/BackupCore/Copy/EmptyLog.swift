@@ -6,9 +6,9 @@ internal import Model
 /// If such a partition loses its leader, a restore does not need `--accept-loss`. The restore still prints a warning,
 /// because the leader may have accepted records after its last response to the backup.
 struct EmptyLog {
-    /// The maximum time from the leader's last response until the metadata shows no leader, for which the partition
-    /// still counts as empty. After a longer time, the partition may have received records. The limit allows for the
-    /// broker session timeout, and for the requests that time out meanwhile.
+    /// An empty partition that loses its leader still counts as empty only if the metadata shows the loss within this
+    /// time after the leader's last response. After a longer time, the partition may have received records. The limit
+    /// is long enough for the broker session timeout, and for the requests that time out meanwhile.
     static let unobservedTimeMax = Duration.minutes(1)
 
     /// The time at which the leader last reported the high watermark 0.

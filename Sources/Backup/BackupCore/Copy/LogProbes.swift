@@ -25,7 +25,8 @@ struct LogProbes {
     var highWatermark = Offset.zero
     /// The planned tests of the leader's log that have not been completed yet.
     var checks: [Check] = []
-    /// The number of empty responses to the fetches that retry skipped offsets, since `checks` was last planned.
+    /// The number of empty responses to the fetches that test whether skipped offsets are readable again. The count
+    /// restarts whenever the backup plans a new list of `checks`.
     var emptyResponseCount = 0
     /// The time at which the backup last checked whether the leader serves the skipped offsets again.
     var gapCheckTime: Timestamp?
@@ -46,12 +47,15 @@ struct GapSearch {
     /// The lowest offset above `unreadable` that the leader has served.
     private var readable: Offset?
 
+    /// Creates a search for the first readable offset after an offset that the leader cannot serve.
+    ///
     /// - Parameter offsets: The range from the unreadable offset to the high watermark.
     init(_ offsets: Range<Offset>) {
         (start, end, unreadable) = (offsets.lowerBound, offsets.upperBound, offsets.lowerBound)
     }
 
-    /// The offset of the next fetch, or nil if the leader has served no offset below the high watermark.
+    /// The offset that the search fetches next, or nil if the search has reached the high watermark without finding a
+    /// readable offset.
     var nextOffset: Offset? {
         if let readable { return unreadable + max((readable - unreadable) / 2, 1) }
         guard unreadable.next < end else { return nil }

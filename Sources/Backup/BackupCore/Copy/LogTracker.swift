@@ -18,8 +18,8 @@ package struct LogTracker {
         package var dataEnd = Offset.zero
         /// The highest schema ID in each schema registry context, if the log belongs to the schema registry's topic.
         var highestSchemaIDs: [String: Int64] = [:]
-        /// True if a batch has a producer ID from the range that no controller allocates. Topic restores and the schema
-        /// registry choose such IDs themselves.
+        /// True if a batch has a producer ID from the range that the controller never allocates. `martlet restore
+        /// --topic` and the schema registry choose their own producer IDs from that range.
         var hasSelfAssignedProducer = false
         /// The base offset, the largest timestamp and the size in bytes of each new batch.
         var headers: [(baseOffset: Offset, maxTimestamp: Timestamp, size: Int)] = []
@@ -110,8 +110,8 @@ package struct LogTracker {
             lastFetchedEpoch: progress.lastEpoch, leaderEpoch: leaderEpoch)
     }
 
-    /// Returns the offset range that a restore point has for a log that cannot be read at present. The range has all
-    /// copied batches, and a restore aborts the open transactions.
+    /// Returns the offset range to store in a restore point while the backup cannot read this log. The range ends after
+    /// the last copied batch. The result also lists an abort marker for each open transaction.
     func cutOfCopiedBatches(leaderEpoch: LeaderEpoch) -> LogCut {
         LogCut(
             offsets: logStartOffset..<max(logStartOffset, progress.position),
@@ -151,8 +151,8 @@ package struct LogTracker {
 
     /// Records the log start offset. Returns the offsets that were deleted before they were copied.
     package mutating func advanceLogStart(to start: Offset) -> Range<Offset>? {
-        // A lower log start offset does not prove that the log has changed. The tracker therefore only compares the
-        // last copied batch with the leader's log again.
+        // The leader reports a lower log start offset than before, which does not prove that the log has changed. Clear
+        // `confirmedEpoch`, so that the next fetch compares the last copied batch with the leader's log.
         if start < leaderStartOffset { confirmedEpoch = nil }
         leaderStartOffset = start
         logStartOffset = max(logStartOffset, start)
@@ -180,7 +180,8 @@ package struct LogTracker {
             ?? .equal
     }
 
-    /// Compares a copied batch with the first batch of a fetch at the last offset of that batch.
+    /// Checks whether the leader still has a batch that the backup has copied. `records` is the leader's response to a
+    /// fetch at the last offset of `batch`. The method compares `batch` with the first batch in that response.
     func compare(_ batch: BatchFingerprint, with records: SharedBytes) throws(BackupError)
         -> Comparison
     {

@@ -37,9 +37,10 @@ package struct WrittenPoint: Sendable {
         return (state.earlierCopies[id] ?? []) + (own.map { [$0] } ?? [])
     }
 
-    /// Returns the backup copies of a partition with which the next restore point must be compared. The next restore
-    /// point belongs to the backup chain `next`, and has the partition as the log `successor`. The result omits this
-    /// restore point's copy if the next restore point merely continues that copy.
+    /// Returns the backup copies of a partition that must be compared with the partition's copy in the next restore
+    /// point. `id` is the partition's log ID in this restore point. `successor` and `next` are the log ID and the
+    /// backup chain number in the next restore point. If the log ID and the chain are both unchanged, the next restore
+    /// point only extends this restore point's copy, so the result omits that copy.
     func copies(of id: LogID, replacedBy successor: LogID, inChain next: Int64) -> [EarlierCopy] {
         chain == next && id == successor ? state.earlierCopies[id] ?? [] : copies(of: id)
     }

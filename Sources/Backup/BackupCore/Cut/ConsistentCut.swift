@@ -21,9 +21,9 @@ package import Model
 ///
 /// Transaction markers do not identify their transaction, so rule 2 may include more parts than are necessary.
 package struct ConsistentCut {
-    /// The input of the search for one log: the log's high watermarks and transactions. `transactions` contains the
-    /// transactions that are still open at the end of the copied batches. It also contains the transactions that ended
-    /// after the first reading of the high watermarks began.
+    /// The data of one log from which the consistent cut is computed: the log's high watermarks and transactions.
+    /// `transactions` contains the transactions that are still open at the end of the copied batches. It also contains
+    /// the transactions that ended after the first reading of the high watermarks began.
     package struct Log {
         let partition: TopicPartition
         /// The log's high watermark at each reading, oldest first. The log has been copied up to the last of these high
@@ -125,8 +125,9 @@ package struct ConsistentCut {
     private mutating func applyRules(to index: PartIndex) throws(Undecided) {
         let part = self[index]
         let reading = logs[index.log].firstReading(above: part.markerOffset)
-        // The first reading of the high watermarks that covers the marker may have missed batches of the transaction in
-        // other logs. Only the following reading is certain to cover all batches, so that reading must exist.
+        // The high watermarks of all logs are read several times. `reading` is the first reading in which this
+        // transaction's marker is below the high watermark. That reading may have missed batches of the transaction in
+        // other logs. Only the next reading is certain to cover all batches, so throw if there is no next reading.
         guard reading < producersWithoutPendingMarkers.count else { throw undecided(index) }
         extend(index.log, to: part.offsets.upperBound)
         for other in partsByProducer[part.producerID] ?? [] where !included.contains(other) {
@@ -143,26 +144,27 @@ package struct ConsistentCut {
         }
     }
 
-    /// Returns true if a producer's batches (`index`) provably belong to a later transaction than the producer's
-    /// markers that are below the high watermarks of one reading. `reading` is the index of that reading of the high
-    /// watermarks.
+    /// Returns true if the batches at `index` are certain to belong to a later transaction than another marker of the
+    /// same producer. The high watermarks of all logs are read several times, and `reading` is the index of a reading
+    /// in which that other marker was already below the high watermark.
     private func isLater(_ index: PartIndex, thanMarkerIn reading: Int) -> Bool {
         let (log, part) = (logs[index.log], self[index])
         // All batches of a transaction are below the high watermarks before the transaction's first marker is written.
-        // Batches that first appear two or more readings of the high watermarks after the marker therefore belong to a
-        // later transaction.
+        // These batches are therefore visible at the latest in the reading of the high watermarks after `reading`.
+        // Batches that first appear in an even later reading belong to a later transaction.
         if log.firstReading(above: part.offsets.lowerBound) > reading + 1 { return true }
-        // Once the coordinator has finished writing a transaction's markers, all these markers are below the high
-        // watermarks. A marker that is still beyond the next reading of the high watermarks therefore belongs to a
-        // later transaction.
+        // Find the first interval after `reading` in which the coordinator was writing no markers for this producer.
+        // All markers of the earlier transaction are below the high watermarks that were read after that interval. A
+        // marker that is not below these high watermarks therefore belongs to a later transaction.
         let next = (reading..<producersWithoutPendingMarkers.count).first {
             producersWithoutPendingMarkers[$0].contains(part.producerID)
         }
         return next.map { log.firstReading(above: part.markerOffset) > $0 + 1 } ?? false
     }
 
-    /// Extends the cut of an input partition to the records that a consumer had read when it committed `offset`.
-    /// `reading` is the index of a reading of the high watermarks beyond which the consumer cannot have read.
+    /// Extends the cut of a partition that a transactional application has consumed, so that the cut includes the
+    /// records before the application's committed `offset`. The high watermarks are read several times, and `reading`
+    /// is the index of one reading. The application cannot have consumed beyond the high watermark of that reading.
     private mutating func includeInput(of log: Int, before offset: Offset, visibleIn reading: Int) {
         let end = min(offset, logs[log].highWatermarks[reading])
         extend(log, to: end)

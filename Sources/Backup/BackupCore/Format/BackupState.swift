@@ -15,7 +15,8 @@ package struct BackupState: Equatable, Sendable {
     package internal(set) var omissions: [String] = []
     /// The number of partitions of `__consumer_offsets`, or 0 if the backup cannot read that topic.
     var offsetsPartitionCount = 0
-    /// The highest producer ID in any copied batch, below `ProducerID.firstSelfAssigned`.
+    /// The highest producer ID in the copied batches. The value ignores the IDs from `ProducerID.firstSelfAssigned` on,
+    /// which producers choose themselves.
     var maxProducerID = ProducerID.none
     var progress: [LogID: LogProgress] = [:]
     /// The last copied batch of each log.

@@ -39,8 +39,8 @@ package struct BackupTimeline: Equatable, Sendable {
         /// The affected topic, or an empty name if the event does not belong to one topic.
         package internal(set) var topic: Identifier = ""
         var topicID = TopicID.zero
-        /// The number of offsets that the affected partitions had before the event. If only the log start offsets
-        /// have advanced, the value is the number of removed offsets.
+        /// The number of offsets that the affected partitions had before the event. For an event that only advances log
+        /// start offsets, such as DeleteRecords, the value is instead the number of removed offsets.
         package internal(set) var offsetCount: Int64 = 0
         /// The sum of the end offsets that the affected partitions had before the event.
         var endOffsetSum: Int64 = 0
@@ -57,7 +57,8 @@ package struct BackupTimeline: Equatable, Sendable {
     /// The highest time that the format can store.
     static let never = Timestamp(1 << 48)
 
-    /// The events, keyed by ascending numbers, so that an object stores only the events that have changed.
+    /// The events by a key that increases with each new event. An event keeps its key, so a backup object has to store
+    /// only the events that have changed since the previous object.
     var entries: [Int64: Event] = [:]
     /// The longest time between two restore points that does not count as an outage of the backup.
     var pointDistanceMaxMs: Int64 = 0

@@ -10,7 +10,7 @@ internal import Records
 /// sampled key of the earlier copy at the sampled offset or at a later offset, unless a tombstone has deleted the key
 /// and has expired.
 struct KeySample: Equatable, Sendable {
-    /// The most recently copied record with one key. Tombstones are not sampled.
+    /// A sampled record key, with the offset of the newest copied record that has this key. Tombstones are not sampled.
     struct Entry: Equatable, Sendable {
         let keyHash: UInt64
         let offset: Offset
@@ -29,15 +29,16 @@ struct KeySample: Equatable, Sendable {
     /// The keys that were sampled in earlier backup copies of the partition, and that the current copy still lacks. A
     /// key is removed when the current copy has a record with that key at the sampled offset or at a later offset.
     private(set) var expected: [Entry] = []
-    /// The time at which the backup last read the oldest copy from which `expected` has keys.
+    /// `expected` can have keys from several earlier backup copies of the partition. This value is the time at which
+    /// the backup last read the log for the oldest of these copies.
     private var expectedSince = Timestamp.none
 
     init() {}
 
-    /// Creates the sample for a partition that is copied again from its start. The new copy is expected to have the
-    /// committed keys in the sample `earlier`.
+    /// Creates the key sample for a partition that the backup copies again from its start. `earlier` is the key sample
+    /// of the previous copy. The new copy is expected to contain each key that has a committed value in `earlier`.
     ///
-    /// - Parameter readTime: The time at which the backup last read the earlier copy up to its end.
+    /// - Parameter readTime: The time at which the previous copy last reached the end of the log.
     init(replacing earlier: KeySample, readTime: Timestamp) {
         let committed = earlier.newest.filter { $0.openProducer == .none }
         expected = Array((earlier.expected + committed).prefix(2 * Self.keysMax))
@@ -50,8 +51,8 @@ struct KeySample: Equatable, Sendable {
         do throws(RecordBatchError) {
             while let batch = try sequence.next() { try add(batch) }
         } catch {
-            // The backup copies a batch unchanged even if its records cannot be decoded. These records can replace or
-            // delete any sampled key, so the sample no longer proves that the source has lost records.
+            // The backup copies a batch even if its records cannot be decoded. These records may have replaced or
+            // deleted any sampled key. Discard the sample, because a missing key would no longer prove a data loss.
             self = KeySample()
         }
     }
@@ -87,9 +88,9 @@ struct KeySample: Equatable, Sendable {
         return hash.value
     }
 
-    /// Returns true if the source's log has returned to an earlier state. That is the case if the partition's new
-    /// backup copy lacks a sampled record of an earlier copy, and neither compaction nor retention can have removed
-    /// that record. The new copy must have reached the end of the log.
+    /// Returns true if the source cluster's log has returned to an earlier state. The evidence is a record that was
+    /// sampled in an earlier backup copy of the partition and is missing from the new copy. The record counts only if
+    /// neither compaction nor retention can have removed it. The new copy must have reached the end of the log.
     func revealsRewind(logStart: Offset, tombstoneRetention: Duration, now: Timestamp) -> Bool {
         let mayHaveExpiredTombstones =
             now < expectedSince || now - expectedSince >= tombstoneRetention

@@ -36,8 +36,8 @@ package struct ObjectManifest: Equatable, Sendable {
     /// The reading of the backup's clock at the newest restore point. After the clock was set back, this reading is
     /// earlier than `newestPointTime`.
     package internal(set) var newestClockTime = Timestamp.none
-    /// The sequence number of the newest backup object at whose restore point the clock had been set back since the
-    /// previous restore point, or -1.
+    /// The sequence number of the backup object that has the first restore point after the clock was last set back. The
+    /// value is -1 if the clock has never been set back during this backup chain.
     package internal(set) var clockSetBackSequence: Int64 = -1
     /// The encoded manifest of the previous backup object, without the sizes and checksums of its chunks. If the
     /// previous object is lost, a reader uses this copy to rebuild the `BackupState` of the later objects. The value is

@@ -5,7 +5,8 @@
 package struct ObjectName: Hashable, Sendable, CustomStringConvertible {
     /// The prefix of all keys of a backup.
     package static let keyPrefix = "chain-"
-    /// The highest backup chain number. A longer number would not keep its order in a listing.
+    /// The highest backup chain number. Object keys contain the number with six digits, so a number with more digits
+    /// would be out of order in a listing of the keys.
     package static let chainMax: Int64 = 999_999
     private static let chainWidth = 6
     private static let sequenceWidth = 12

@@ -69,7 +69,8 @@ package struct RestorePoint: Sendable {
 }
 
 extension BackupState {
-    /// The partitions of each topic in ascending order, if this state is a restore point.
+    /// The partitions of each topic in ascending order. The value is meaningful only for the state after a backup
+    /// object that completes a restore point.
     var partitionsByTopic: [Identifier: [RestorePoint.Partition]] {
         let partitions = logs.sorted { $0.value.partition < $1.value.partition }.compactMap {
             id, log in

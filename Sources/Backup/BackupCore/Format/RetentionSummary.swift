@@ -20,7 +20,8 @@ package struct RetentionLimits: Equatable, Sendable {
         (self.ageMs, self.bytes) = (limit(ageMs), limit(bytes))
     }
 
-    /// Replaces each limit with the corresponding limit of `other` if the limit of `other` keeps more records.
+    /// Raises the time limit and the size limit separately to the values in `other`, wherever `other` retains more
+    /// records. The value -1 (no limit) counts as the highest value.
     mutating func raise(to other: RetentionLimits) {
         ageMs = min(ageMs, other.ageMs) < 0 ? -1 : max(ageMs, other.ageMs)
         bytes = min(bytes, other.bytes) < 0 ? -1 : max(bytes, other.bytes)
@@ -44,8 +45,8 @@ struct RetentionSummary: Equatable, Sendable {
         let position: Int64
     }
 
-    /// The number of offsets in the log, divided by this value, is the approximate distance between two sampled
-    /// batches. A summary therefore has fewer than 20 samples.
+    /// The distance between two sampled batches is about the number of offsets in the log divided by this value. A
+    /// summary therefore has fewer than 20 samples.
     private static let spacingDivisor: Int64 = 8
 
     /// The sampled batches in offset order. Only the first sampled batch can be below the log start offset.
@@ -71,8 +72,8 @@ struct RetentionSummary: Equatable, Sendable {
         }
     }
 
-    /// Drops the sampled batches that `logStart` makes unnecessary, and raises `limits` if the topic's current
-    /// retention keeps more records.
+    /// Drops the sampled batches that start at or below `logStart`, except the last such batch. Also raises `limits` if
+    /// the topic's current retention settings keep more records.
     mutating func update(logStart: Offset, limits current: RetentionLimits?) {
         samples.removeFirst(samples.lastIndex { $0.baseOffset <= logStart } ?? 0)
         guard var raised = current else { return }
@@ -97,8 +98,8 @@ struct RetentionSummary: Equatable, Sendable {
         guard limits.expiry(ofRecordAt: newest).rawValue > now.rawValue + tolerance else {
             return nil
         }
-        // Use `now` as the timestamp, because the deleted records that follow the last sampled batch can be that
-        // recent.
+        // The deleted records after the last sampled batch have unknown timestamps, which can be as late as `now`.
+        // Compute the expiry for a timestamp of at least `now`.
         return limits.expiry(ofRecordAt: max(newest, now))
     }
 }

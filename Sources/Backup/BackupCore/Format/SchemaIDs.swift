@@ -3,13 +3,14 @@ package import Model
 internal import Records
 internal import TextFormats
 
-/// The schema IDs in the topic of the schema registry. The source cluster may have assigned IDs after a restore point,
-/// and producers and copies of records may still use these IDs. A restore therefore makes the registry skip them.
+/// The handling of the schema IDs in the schema registry's topic. The source cluster may have assigned more IDs after a
+/// restore point. These IDs may still be in use by producers, or in records that were copied to other systems. A
+/// restore therefore makes the registry skip these IDs.
 package enum SchemaIDs {
     package static let topic: Identifier = "_schemas"
     /// The number of schema IDs that a restore skips in each schema registry context.
     static let increase: Int64 = 100_000
-    /// The highest value to which the registry raises its ID counter in one step.
+    /// The highest value to which a record in the schema registry's topic can make the registry's ID counter jump.
     private static let counterMax = Int64(Int32.max) - (1 << 27)
     private static let contextsMax = 10_000
     private static let defaultContext = "."

@@ -62,8 +62,8 @@ package struct OffsetCoverage: Sendable {
         findOffsetsMissedAfterLastChunks()
     }
 
-    /// Adds to `missed` the offsets between a log's last stored batch and the log's next fetch offset. Such offsets
-    /// exist if the log start offset has advanced past records that were not copied.
+    /// Adds to `missed` the offsets that lie between the last backed-up batch of a log and the next offset to fetch.
+    /// Such offsets exist if the log start offset has advanced past records that the backup had not copied yet.
     private mutating func findOffsetsMissedAfterLastChunks() {
         let skipping = state.progress.filter { $0.value.position != covered[$0.key]?.upperBound }
         for (id, progress) in skipping.sorted(by: { $0.key < $1.key }) {

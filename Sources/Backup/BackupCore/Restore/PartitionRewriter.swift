@@ -20,8 +20,9 @@ package struct PartitionRewriter: Sendable {
     package static let keptOffsetMax = Offset(1 << 42)
     /// The uncompressed size in bytes at which a new batch starts.
     private static let batchBytesTarget = 512 << 10
-    /// The number of offsets that one batch covers at most. Sequence numbers wrap around at 2^31, and the leader must
-    /// not mistake a batch for a duplicate of one of the previous five batches.
+    /// The maximum number of offsets that one batch covers. Sequence numbers wrap around at 2^31. With larger batches,
+    /// a batch could get the same sequence numbers as one of the previous five batches, and the leader would discard
+    /// the batch as a duplicate.
     private static let batchOffsetsMax: Int64 = 1 << 28
 
     /// The number of committed records that have been added.
@@ -29,19 +30,19 @@ package struct PartitionRewriter: Sendable {
     private let producerID: ProducerID
     private let keepsOffsets: Bool
     private let cut: Range<Offset>
-    /// The end offset of the new log after the batches that have been taken.
+    /// The end offset of the restored log once it contains all batches that `takeBatches` has returned so far.
     private var written: Offset
     private var pending: [Record] = []
     /// The groups whose committed offset is beyond all records added so far, in descending order of their offsets.
     private var waitingGroups: [(group: Identifier, offset: GroupOffset)]
     private var translated: [Identifier: GroupOffset] = [:]
 
-    /// Creates the rewriter for the backed-up offsets `cut` of one partition, and for the partition's committed group
-    /// offsets.
+    /// Creates the rewriter for one partition. `cut` is the range of backed-up offsets to restore, and `groups` has the
+    /// offsets that consumer groups have committed for the partition.
     ///
     /// - Parameters:
     ///   - keepsOffsets: Whether the records keep their offsets. Otherwise they are numbered from 0 without gaps.
-    ///   - written: The end offset of the new log. Records before this offset are not written again.
+    ///   - written: The current end offset of the target log. Records before this offset are not written again.
     package init(
         _ cut: Range<Offset>, groups: [Identifier: GroupOffset], producerID: ProducerID,
         keepsOffsets: Bool, written: Offset

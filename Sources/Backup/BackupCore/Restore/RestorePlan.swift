@@ -73,8 +73,8 @@ package struct RestorePlan: Sendable {
         for source in point.partitions {
             let (name, id) = (source.log.partition, source.log.topicID)
             let raised = Int64(max(source.cut.leaderEpoch.rawValue, 0)) + Int64(Self.epochIncrease)
-            // The batches that the restore appends, such as transaction markers, get the epoch below the partition's
-            // epoch.
+            // The restored partition starts in this leader epoch. The restore uses `epoch - 1` for the batches that it
+            // appends itself, such as transaction markers.
             let epoch = Int32(
                 clamping: attachedEpochs[name.topic].map { Int64($0.rawValue) + 1 } ?? raised)
             partitions.append(

@@ -10,7 +10,8 @@ package struct ObjectDamage: Sendable {
     let logs: Set<LogID>?
     /// The topics of `logs` in ascending order, or nil if these topics are unknown.
     package let topics: [Identifier]?
-    /// The position up to which each of `logs` had been copied after this backup object, where that position is known.
+    /// For each log in `logs`, the offset up to which the backup had copied the log when it wrote this object. A log
+    /// has no entry if that offset is unknown.
     fileprivate let progress: [LogID: LogProgress]
 
     /// Creates the description of a backup object that cannot be read.
@@ -48,9 +49,9 @@ package struct LostRange: Sendable {
 
     /// Returns the batches that take the place of the lost offsets in a restored log.
     ///
-    /// - Parameter open: The transactions that are open before these offsets. Each abort marker needs one offset. If
-    ///   the range is too short for all markers, this method does not abort the transactions that are known to be still
-    ///   open after the range.
+    /// - Parameter open: The transactions that are open at the start of the lost range. The result has an abort marker
+    ///   for each transaction, and each marker needs one offset. If the range has too few offsets, the result omits the
+    ///   markers of the transactions that are known to continue after the range.
     package func replacementBatches(
         aborting open: [(producerID: ProducerID, epoch: Int16)], leaderEpoch: LeaderEpoch
     ) throws(BackupError) -> [SharedBytes] {
@@ -81,8 +82,8 @@ package struct RestoreSelection: Sendable {
         let partition: RestorePoint.Partition
         /// The first offset that is neither restored nor known to be lost.
         var next: Offset
-        /// The number of damaged backup objects that preceded the log's last readable batches. Only the later damaged
-        /// objects can explain missing offsets in this log.
+        /// The number of damaged backup objects that had been found before this log's last readable batches. If offsets
+        /// are missing after these batches, only a damaged object that was found later can be the cause.
         var damageCount = 0
 
         var end: Offset { partition.cut.offsets.upperBound }
@@ -122,8 +123,8 @@ package struct RestoreSelection: Sendable {
         _ chunks: [ObjectManifest.Chunk], of object: ObjectName, isLast: Bool
     ) throws(BackupError) -> [LostRange] {
         var lost: [LostRange] = []
-        // Do not count the damage of the current backup object as already passed. A corrupt chunk can follow the
-        // readable chunks in the same object, and can therefore explain offsets that are found missing later.
+        // Count only the damaged objects before the current backup object. The current object can have a corrupt chunk
+        // after its readable chunks, so it must remain a possible cause of offsets that are found missing later.
         let earlierCount = damages.count - (damages.last?.object == object ? 1 : 0)
         for chunk in chunks where needs(chunk) {
             guard let log = logs[chunk.log] else { continue }

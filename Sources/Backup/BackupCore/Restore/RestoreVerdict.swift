@@ -57,7 +57,8 @@ package struct RestoreVerdict: Sendable {
     /// The topics whose `retention.ms` has elapsed since the restore point, so that a restored cluster deletes all
     /// their records.
     package let expiredTopics: [Identifier]
-    /// The offsets that are lost because of damaged backup objects, among the objects that the caller has read.
+    /// The offsets that are lost because backup objects are damaged. The list covers only the objects that the caller
+    /// has read.
     package var lostRanges: [LostRange] = []
     private let selection: Set<Identifier>?
     /// Messages for the user that describe what the backup could not read or record. They do not stop a restore.
@@ -76,7 +77,8 @@ package struct RestoreVerdict: Sendable {
     ///
     /// - Parameters:
     ///   - selection: The topics to restore, or nil for all topics.
-    ///   - now: The time at which the restored topics apply their retention, or nil if they get unlimited retention.
+    ///   - now: The current time, which determines the topics whose `retention.ms` has elapsed. Pass nil if the
+    ///     restored topics get unlimited retention.
     package init(
         _ point: RestorePoint, topics selection: Set<Identifier>? = nil, now: Timestamp? = nil
     ) {

@@ -26,9 +26,9 @@ package struct ChainReport: Sendable {
 }
 
 extension BackupLocation {
-    /// Rebuilds the `BackupState` after a backup object. The method starts at the preceding object that stores the
-    /// whole state (a checkpoint), and applies the changes in each manifest. If an object is damaged but the state
-    /// could be rebuilt without that object, the result also describes the first such object.
+    /// Rebuilds the `BackupState` as of the backup object that has `manifest`. The method starts at the preceding
+    /// object that stores the whole state (a checkpoint), and applies the changes in each later manifest. The state can
+    /// sometimes be rebuilt although objects are damaged. The result then also describes the first damaged object.
     func state(
         after manifest: ObjectManifest, of chain: ChainListing,
         then: @escaping Completion<(state: BackupState, damage: ObjectDamage?)>
@@ -144,12 +144,12 @@ extension BackupLocation {
         }
     }
 
-    /// Fails if `time` is ambiguous, because the backup's clock was set back after the selected point and then passed
-    /// `time` again. The backup cannot determine whether the clock was correct before or after the change, so the error
-    /// names the restore point for each case.
+    /// Fails if `time` is ambiguous. That is the case if the backup's clock was set back after the restore point
+    /// `found`, and then reached `time` a second time. The backup cannot determine whether the clock was correct before
+    /// or after the change, so the error names the restore point for each case.
     ///
-    /// - Parameter head: The last object to consider. Each call examines the most recent time that the clock was set
-    ///   back, up to this object.
+    /// - Parameter head: The manifest of the last backup object to consider. One call examines the latest clock change
+    ///   up to this object, and a recursive call examines the earlier changes.
     private func checkClock(
         at time: Timestamp, selects found: LocatedPoint, upTo head: ObjectManifest,
         then: @escaping Completion<LocatedPoint>
@@ -195,8 +195,8 @@ extension BackupLocation {
         var intact: ObjectManifest?
         var damage: (sequence: Int64, error: BackupError)?
         var candidates = chain.sequences(in: 0..<end)
-        // Try the last backup objects first. If these objects are unreadable, continue with a binary search, because
-        // many objects may have a newer format.
+        // Try the last few backup objects one by one. If they are all unreadable, switch to a binary search. A long run
+        // of objects can be unreadable, because a newer version of Martlet may have written them in another format.
         func examine(failures: Int) {
             guard !candidates.isEmpty else {
                 let next = (intact?.name.sequence ?? -1) + 1

@@ -19,14 +19,15 @@ extension RestoreVerdict {
 }
 
 extension BackupLocation {
-    /// Predicts the result of restoring all topics of a restore point, including the records that would be lost. All
-    /// commands except the restore of single topics use this method, so they report the same result
-    /// (docs/design/backup.md).
+    /// Predicts the result of restoring all topics of a restore point, including the records that would be lost. The
+    /// commands share this method so that they report the same result. Only the restore of single topics does not use
+    /// this method (docs/design/backup.md).
     ///
     /// - Parameters:
-    ///   - readsRecords: Whether to read all records of the point. Otherwise the result does not report corrupt
+    ///   - readsRecords: Whether to read all records of the restore point. Otherwise the result does not report corrupt
     ///     objects, and the method reads manifests only if objects are missing.
-    ///   - starts: The first offset that the restore reads from the backup, if earlier records stay in tiered storage.
+    ///   - starts: For each log whose older records stay in tiered storage, the first offset that the restore reads
+    ///     from the backup.
     ///   - onProgress: Receives the size in bytes of each object that has been read.
     package func verdict(
         on source: LocatedPoint, readsRecords: Bool, starts: [LogID: Offset] = [:],

@@ -16,8 +16,8 @@ package struct ScannedObject: Sendable {
     }
 
     package let manifest: ObjectManifest
-    /// The requested chunks, and the offsets that are lost because of damaged backup objects. The parts of a log are in
-    /// offset order.
+    /// The requested chunks of record batches, and the offset ranges that are lost because of damaged backup objects.
+    /// The elements that belong to the same log are in offset order.
     package let parts: [Part]
     /// The size of the backup object in bytes.
     package let size: Int64
@@ -41,7 +41,8 @@ package final class ObjectScan {
     var chainID: UUID?
     /// A predicate that returns true if the scan may continue although the restore has lost these offsets.
     package var acceptsLoss: (LostRange) -> Bool = { _ in false }
-    /// The result of checking the backup objects up to the last returned object.
+    /// The state of the check that the backup objects cover all offsets. The check includes all objects that the scan
+    /// has returned so far.
     private(set) var coverage = OffsetCoverage()
     private(set) var damages: [ObjectDamage] = []
     private let range: Range<Int64>
@@ -52,7 +53,7 @@ package final class ObjectScan {
     private var remaining: ArraySlice<Int64>
     private var unrequested: ArraySlice<Int64>
     private var expectedSequence: Int64
-    /// The backup objects with unreadable manifests that follow the last readable object.
+    /// The backup objects whose manifest could not be read, since the last object that was readable.
     private var unreadable: [ObjectDamage] = []
     private var readAheadBytes: Int64 = 0
     private var loaded: [Int64: Result<LoadedObject, BackupError>] = [:]
@@ -163,7 +164,8 @@ package final class ObjectScan {
         unreadable.append(ObjectDamage(last, .missing(last)))
     }
 
-    /// Returns a loaded backup object. If the object is damaged, records the damage and returns nil.
+    /// Returns the backup object in `result` if the object is readable. If the object is damaged, the method records
+    /// the damage and returns nil.
     private func readable(_ result: Result<LoadedObject, BackupError>, at sequence: Int64)
         throws(BackupError) -> LoadedObject?
     {

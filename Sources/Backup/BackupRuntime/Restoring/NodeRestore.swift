@@ -40,16 +40,17 @@ package final class NodeRestore {
     /// The sequence number of the first backup object that is damaged or has batches beyond the restore point. A
     /// subsequent restore starts at this object.
     private var firstUnfinishedObject: Int64?
-    /// The first lost offset of each log. A subsequent restore starts there, because the backup object may have been
-    /// repaired.
+    /// For each log, the first offset that was lost because of a damaged backup object. If the restore is run again, it
+    /// resumes at this offset, because someone may have repaired the object in the meantime.
     private var firstLostOffsets: [LogID: Offset] = [:]
-    /// The time of the newest restore point in the backup objects that have been written to the logs.
+    /// The time of the newest restore point among the backup objects whose batches the restore has written to the logs.
+    /// If the disk fills up, the error message suggests this restore point.
     private var writtenPointTime = Timestamp.none
 
-    /// Checks the directories and reads the progress of an earlier restore. Changes nothing.
+    /// Checks the log directories and reads the progress of an earlier restore. The initializer does not write to disk.
     ///
-    /// - Parameter localStarts: For each partition whose first records stay in tiered storage, the state at which its
-    ///   local log starts.
+    /// - Parameter localStarts: For each partition whose older records stay in tiered storage, the offset at which the
+    ///   local log starts, and the log's state at that offset.
     package init(
         _ plan: RestorePlan, from source: LocatedPoint, in location: BackupLocation,
         into directories: RestoreDirectories, localStarts: [LogID: LogContinuation] = [:]
@@ -78,8 +79,9 @@ package final class NodeRestore {
             if let log = stored.logs[name], log.id == partition.source?.id {
                 progress.logs[name] = log
             } else if let id = partition.source?.id, id < stored.nextLogID {
-                // The log existed at the restore point of the earlier restore, but that restore did not store the log
-                // on this node. Any backup object may have batches of this log, so start at the first object.
+                // The log already existed in the restore point that the earlier restore used, but that restore did not
+                // write the log to this node. Any backup object may have batches of this log, so start at the first
+                // object.
                 progress.nextSequence = 0
             }
         }
@@ -94,7 +96,7 @@ package final class NodeRestore {
         return (partitions.isEmpty ? end : progress.nextSequence)..<end
     }
 
-    /// The offsets that the node's logs do not contain yet.
+    /// The offsets that still have to be restored to this node's logs.
     package var selection: RestoreSelection {
         let sources = partitions.compactMap(\.source)
         var restored: [LogID: Offset] = [:]
@@ -180,8 +182,8 @@ package final class NodeRestore {
             let end = progress.logs[partition.name.description]?.end ?? .zero
             let replica = try open(partition, durableEnd: end, segmentSizes[partition.name.topic])
             replicas[source.id] = replica
-            // Truncation removes the markers that a restore to an earlier restore point appended, and any unsynced
-            // batches.
+            // An earlier run may have restored an older restore point and appended transaction markers. Truncation
+            // removes these markers, and any batches that were not synced to disk.
             try replica.log.truncate(to: end, now: now)
             let start = source.cut.offsets.lowerBound
             if let state = localStarts[source.id], replica.log.logEndOffset < state.offset {

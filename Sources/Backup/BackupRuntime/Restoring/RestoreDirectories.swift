@@ -48,8 +48,9 @@ package struct RestoreDirectories: Sendable {
                     "\(directory) is not empty, and a restore never replaces a node's data. Move the "
                         + "directory away, or change log.dirs. \(next)")
             }
-            // This directory has a restore progress file, but the metadata directory has none. The directory therefore
-            // comes from the restore of another node, which may already have used the directory.
+            // This directory has a restore progress file, but the node's metadata directory has no such file. This
+            // directory therefore comes from the restore of another node, and that node may already have used the
+            // directory.
             if !names.isEmpty,
                 !fileSystem.exists(PathName.join(metadataDirectory, RestoreProgress.fileName))
             {

@@ -30,8 +30,8 @@ package enum BackupEvent: Sendable {
     case stored(ObjectName, size: Int)
     /// A restore point is durable. `omissions` describes what is missing from the restore point.
     case restorePoint(Timestamp, partitionCount: Int, omissions: [String])
-    /// A restore point is durable, but the backup could not read the partitions in `unread`, or has skipped unreadable
-    /// offsets in these partitions.
+    /// A restore point is durable but incomplete. For each partition in `unread`, the backup either could not read the
+    /// partition at all, or has skipped unreadable offsets.
     case partialPoint(Timestamp, partitionCount: Int, omissions: [String], unread: [TopicPartition])
     /// The backup cannot read some of the cluster's data, or the store lacks a guarantee that the backup relies on.
     case omissions([String])

@@ -89,8 +89,8 @@ package final class BackupService {
         var damage: ObjectDamage?
     }
 
-    /// Continues the last backup chain in `chains`. If that chain has no restore point yet, this method also continues
-    /// the preceding chain. A damaged chain and the chains before it are not continued.
+    /// Resumes writing the last backup chain in `chains`. If that chain has no restore point yet, this method also
+    /// resumes the preceding chain. The method resumes neither a damaged chain nor any chain before a damaged chain.
     private func resume(_ chains: ArraySlice<ChainListing>, _ earlier: Resumption) {
         guard let chain = chains.last, context.newestPoint == nil else { return start(earlier) }
         var found = earlier
@@ -120,9 +120,9 @@ package final class BackupService {
         }
     }
 
-    /// Continues to examine the older backup chains after the latest state of `chain` could not be loaded. The method
-    /// first loads the newest intact restore point of `chain`. The new chain inherits that restore point's
-    /// `BackupTimeline`, so that the damage does not hide the recorded data losses.
+    /// Handles a damaged backup chain whose latest state could not be loaded. The method loads the newest intact
+    /// restore point of `chain`, and then examines the older `chains`. The chain that replaces the damaged chain
+    /// inherits the `BackupTimeline` of that restore point, so that the recorded data losses are still reported.
     private func resume(
         _ chains: ArraySlice<ChainListing>, _ found: Resumption,
         afterLastPointOf chain: ChainListing
@@ -272,11 +272,11 @@ package final class BackupService {
         }
     }
 
-    /// Returns the older backup chains that can be deleted. The result omits each chain that has the only copy of
-    /// records which the cluster cannot serve.
+    /// Returns the older backup chains that can be deleted. A chain is kept if it has the only backup of records that
+    /// the cluster currently cannot serve.
     ///
-    /// Fails unless all objects up to `point` are intact, because the older chains may otherwise have the last restore
-    /// points that are usable.
+    /// The method fails if the current chain has a damaged object up to `point`. In that case, the older chains may
+    /// have the only usable restore points.
     private func findExpiredChains(
         before point: ObjectName, then: @escaping BackupLocation.Completion<[ChainListing]>
     ) {

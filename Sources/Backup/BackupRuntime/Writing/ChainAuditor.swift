@@ -103,7 +103,8 @@ final class ChainAuditor {
                 cursor?.last = object.manifest
                 then(object.chunks.reduce(0) { $0 + $1.batches.count })
             } catch {
-                // This backup has written the object, so a different format or encryption key also counts as damage.
+                // This backup wrote the object itself. An error about an unknown format or a wrong encryption key
+                // therefore also means that the object is damaged.
                 guard error.kind == .other else {
                     stop()
                     return onFinding(.damaged(name(sequence), error))

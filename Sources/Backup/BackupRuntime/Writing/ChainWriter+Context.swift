@@ -17,7 +17,7 @@ extension ChainWriter {
         var progressTime: Instant
         /// The newest stored restore point. A new backup chain continues the `BackupTimeline` of this restore point.
         var newestPoint: WrittenPoint?
-        /// The numbers of the backup chains that the location has.
+        /// The numbers of the backup chains that exist in the backup location.
         var chains: Set<Int64> = []
         /// The number of running writers.
         var writerCount = 0
@@ -50,7 +50,8 @@ extension ChainWriter {
         }
 
         /// Uploads a backup object. If the object completes a restore point, this method then writes an end pointer
-        /// (`backup-end-*`) that names the object. The removal of any reported restore point can therefore be detected.
+        /// (`backup-end-*`), which is a small object that names the uploaded object. If someone later deletes the
+        /// newest backup objects, the end pointer reveals that restore points are missing.
         ///
         /// - Parameter shouldRetry: Receives the failure after each series of attempts, and returns whether to start
         ///   another series.
@@ -80,8 +81,8 @@ extension ChainWriter {
             hasUndeletedEndPointers = deletionFailure != nil
         }
 
-        /// Reports the data and settings that the backup cannot read. The report does not wait for the first restore
-        /// point, which can take hours.
+        /// Reports the data and settings that the backup cannot read. The method reports them immediately instead of
+        /// with the first restore point, because the first restore point can take hours.
         func report(omissions: [String]) {
             let all = omissions + (storeWarnings ?? [])
             if all != reportedOmissions { onEvent(.omissions(all)) }

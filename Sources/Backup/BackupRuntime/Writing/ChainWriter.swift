@@ -17,12 +17,12 @@ final class ChainWriter {
     /// reports a failure.
     private static let emptyFetchesMax = 5
     /// If one pass over all logs takes at least this long, the writer makes another pass before it takes the restore
-    /// point. The group offsets and the topic list of the restore point are then recent. At most `passesMax` passes
-    /// precede one restore point.
+    /// point. The extra pass ensures that the group offsets and the topic list in the restore point are recent. The
+    /// writer makes at most `passesMax` passes for one restore point.
     private static let shortPassDuration = Duration.seconds(1)
     private static let passesMax = 3
-    /// The pause before the high watermarks are read again. The pause lets the open transactions that prevent a restore
-    /// point end.
+    /// The pause before the high watermarks are read again when open transactions prevent a restore point. The pause
+    /// gives these transactions time to end.
     private static let undecidedPause = Duration.milliseconds(10)
 
     private let context: Context
@@ -34,8 +34,8 @@ final class ChainWriter {
     private var fetchedOffsets: [GroupPartition: GroupOffset] = [:]
     private var roundStart = Instant.zero
     private var failureCount = 0
-    /// The size of the Fetch responses that the next backup object's batches keep in memory. The size includes the
-    /// batches in these responses that were already copied or are incomplete.
+    /// The total size of the Fetch responses that stay in memory because the next backup object references batches in
+    /// them. The size includes the unused parts of these responses, such as incomplete or already copied batches.
     private var retainedBytes = 0
     private var isUploading = false
     private var afterUpload: (() -> Void)?
@@ -142,8 +142,8 @@ final class ChainWriter {
                 + "brokers belong to cluster \(id). Use a separate location for each cluster.")
     }
 
-    /// Makes the backup follow a changed topic list, if all brokers report the same list. If the brokers disagree, the
-    /// backup keeps copying the logs that it already knows.
+    /// Updates the set of partitions to back up after the cluster's topic list has changed, provided that all brokers
+    /// report the same list. If the brokers disagree, the backup keeps copying the previous set of partitions.
     private func follow(_ found: ClusterTopology, then: @escaping (BackupError?) -> Void) {
         guard !session.matches(found) else { return then(nil) }
         source.confirm(found) { [self] result in
@@ -167,9 +167,9 @@ final class ChainWriter {
         }
     }
 
-    /// Fetches every readable log up to its high watermark, and then tries to take a restore point. The method retries
-    /// later instead if `failure` is not nil, or if an unreadable partition cannot be left out of the restore point
-    /// yet.
+    /// Fetches every readable log up to its high watermark, and then tries to take a restore point. In two cases, the
+    /// method schedules a retry instead of taking the restore point: an earlier step has failed (`failure`), or an
+    /// unreadable partition cannot be left out of the restore point yet.
     private func copy(pass: Int, startTime: Timestamp, failure: BackupError?) {
         let start = loop.now
         inheritTimeline()

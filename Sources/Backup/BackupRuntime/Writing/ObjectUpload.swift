@@ -91,8 +91,9 @@ extension BackupLocation {
     /// - Parameters:
     ///   - shouldRetry: Receives the failure after each series of attempts, and returns whether to start another
     ///     series.
-    ///   - then: Receives the failure to create the end pointer. After a success, the value is the error that has
-    ///     prevented the deletion of an older end pointer, or nil. Older end pointers do not affect readers.
+    ///   - then: Receives a failure if the end pointer could not be created. Otherwise it receives a success, whose
+    ///     value is nil or the error from deleting an older end pointer. A remaining older end pointer does not affect
+    ///     readers.
     func advanceEndPointer(
         to name: ObjectName, shouldRetry: @escaping (BackupError) -> Bool,
         then: @escaping Completion<BackupError?>

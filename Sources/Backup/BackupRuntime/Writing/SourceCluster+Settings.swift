@@ -13,8 +13,9 @@ extension SourceCluster {
     /// A topic name that no ACL is expected to mention. A request for this topic shows whether the backup may describe
     /// the topics that only a wildcard ACL matches.
     private static let unmentionedTopic: Identifier = "0-martlet-backup-permission-check"
-    /// The interval of the search for hidden topics. The request of that search is expected to fail, and a broker warns
-    /// about a client that repeats a failing request within 40 s.
+    /// The time between two searches for topics that the backup is not authorized to describe. The search sends a
+    /// Metadata request that is expected to fail, and a broker warns about a client that repeats a failing request
+    /// within 40 s.
     private static let hiddenTopicsInterval = Duration.seconds(120)
     /// The maximum number of groups whose offsets are fetched concurrently.
     private static let concurrentGroupsMax = 32
@@ -24,8 +25,9 @@ extension SourceCluster {
         "unclean.leader.election.enable",
     ]
 
-    /// The prefixes of the topic configs that are stored if a topic inherits them from a broker's own configuration.
-    /// These configs decide which writes a topic accepts, and how it stores and compacts the records.
+    /// The name prefixes of the topic configs that the backup also stores when a topic inherits the value from a static
+    /// or dynamic broker config. These configs decide which writes a topic accepts, and how the topic stores and
+    /// compacts the records.
     private static let inheritedPrefixes = [
         "compression.", "delete.retention.ms", "max.compaction.lag.ms", "max.message.bytes",
         "message.timestamp.", "min.cleanable.dirty.ratio", "min.compaction.lag.ms",
@@ -40,8 +42,8 @@ extension SourceCluster {
         var failure: BackupError?
 
         /// Returns the response if the request succeeded, and nil otherwise. A transient error is stored in `failure`.
-        /// A permanent error becomes a warning that the backup lacks these settings, unless the cluster has security
-        /// disabled.
+        /// A permanent error becomes a warning that the backup lacks the settings that `subject` names. The error
+        /// SECURITY_DISABLED causes no warning.
         func accept<Response>(
             _ result: Result<Response, ClientError>, _ subject: String,
             errorCode: (Response) -> ErrorCode
@@ -217,7 +219,8 @@ extension SourceCluster {
         }
     }
 
-    /// Returns true if a restored topic needs this config as its own config to behave as the source topic did.
+    /// Returns true if the backup must store this config as a topic-level config, so that the restored topic behaves
+    /// like the source topic.
     package static func keepsTopicConfig(_ name: String, from source: ConfigSource?) -> Bool {
         if source == .dynamicTopic || ConfigRecord.retentionNames.contains(name) { return true }
         let isFromBroker = source == .staticBroker || source == .dynamicBroker
@@ -232,7 +235,7 @@ extension SourceCluster {
         }
     }
 
-    /// Reads all ACLs. The records have no IDs.
+    /// Reads all ACLs, and returns them as metadata records (`AccessControlEntryRecord`) whose ID field is not set.
     package func describeAcls(then: @escaping LoopAdmin.Completion<[AccessControlEntryRecord]>) {
         let request = DescribeAclsRequest(
             resourceTypeFilter: AclResourceType.any.rawValue, resourceNameFilter: nil,
@@ -320,7 +323,8 @@ extension SourceCluster {
                 }
                 return false
             }.compactMap { patterns[$0] }
-            // After a failed request, this reading may lack the ACLs, so the next reading must search again.
+            // Cache the result only if no request has failed. After a failure, the search may have lacked the ACLs, so
+            // the search must run again the next time that the settings are read.
             if metadata != nil, reading.failure == nil { hiddenTopics = (loop.now, hidden) }
             finish(hidden)
         }

@@ -6,7 +6,7 @@ internal import Wire
 internal import WireMessages
 
 extension SourceCluster {
-    /// The minimum time until the deadline. With less time left, `watch` sends no request.
+    /// `watch` sends a long-polling Fetch request only if at least this much time remains until its deadline.
     private static let watchTimeMin = Duration.seconds(1)
 
     /// Keeps one long-polling Fetch request for the empty partitions waiting at each leader until `deadline`. A leader

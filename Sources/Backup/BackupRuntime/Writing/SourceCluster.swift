@@ -38,7 +38,8 @@ package final class SourceCluster {
     let loop: any EventLoop
     /// The groups whose offsets the last call of `groupOffsets(in:then:)` was not allowed to read.
     package internal(set) var deniedGroups: Set<Identifier> = []
-    /// The time of the last search for topics that the backup may not describe, and the descriptions of these topics.
+    /// The result of the last search for topics that the backup is not authorized to describe: the time of the search,
+    /// and a text for the user about each topic or topic prefix that was found.
     var hiddenTopics: (checkedAt: Instant, descriptions: [String])?
     /// The number of partitions in the last metadata, including the partitions of topics that the topic filter
     /// excludes.
@@ -49,7 +50,7 @@ package final class SourceCluster {
     private var failingSince: [BrokerID: Instant] = [:]
     /// Caches whether each topic in the last metadata matches the topic filter, because matching a pattern is slow.
     private(set) var needsMetadata: [Identifier: Bool] = [:]
-    /// The brokers from which the cluster's metadata can still be read. The first broker is used until
+    /// The remaining brokers to which the backup can send its Metadata requests. The backup uses the first broker until
     /// `changeTopologySource()` removes that broker from the list.
     private var untriedBrokers: [BrokerID] = []
     private var knownBrokers: [BrokerID] = []
@@ -118,12 +119,12 @@ package final class SourceCluster {
         untriedBrokers = untriedBrokers.isEmpty ? knownBrokers : Array(untriedBrokers.dropFirst())
     }
 
-    /// Succeeds if every broker reports the topology `expected`.
+    /// Succeeds if every broker reports the same topics and partition leaders as `expected`.
     ///
     /// If a partition had a new leader, at least that leader would report a different topology. Success therefore
-    /// proves that the leaders in `expected` were current until this call. It also proves that no selected partition
-    /// with records is missing from `expected`. A broker that has not responded for `failureTimeout` is ignored, and
-    /// the result lists such brokers.
+    /// proves that the leaders in `expected` were current until this call. Success also proves that `expected` contains
+    /// every partition that has records and matches the topic filter. A broker that has not responded for
+    /// `failureTimeout` is ignored, and the result lists such brokers.
     package func confirm(_ expected: ClusterTopology, then: @escaping Completion<[BrokerID]>) {
         gather(expected.brokers, { topology(from: .node($0), then: $1) }) { [self] all in
             let exempt = expected.brokers.filter(isUnresponsive)
@@ -243,9 +244,9 @@ package final class SourceCluster {
         let request = ListTransactionsRequest()
         let brokers = topology.brokers.filter { !isUnresponsive($0) }
         gather(brokers, { send(request, to: .node($0), then: $1) }) { results in
-            // A broker that does not respond may have become the coordinator of any producer, and may be writing its
-            // markers. The result is therefore empty until the failure timeout, after which `confirm` also ignores the
-            // broker.
+            // A broker that does not respond may have become the coordinator of any producer, and may be writing that
+            // producer's transaction markers. Therefore return no producers. Once the broker has been unresponsive for
+            // `failureTimeout`, this method ignores the broker, as `confirm` does.
             guard results.allSatisfy({ $0.value?.errorCode == ErrorCode.none }) else {
                 return then([])
             }

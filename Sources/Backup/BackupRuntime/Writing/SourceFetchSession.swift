@@ -8,7 +8,8 @@ package final class SourceFetchSession {
     private var handler = FetchSessionHandler()
     /// The partitions of the request in flight.
     private var requested: [TopicPartition] = []
-    /// The offsets that the leader has last returned for each partition of the session, without the records.
+    /// The leader's last response for each partition of the fetch session, with offsets such as the high watermark but
+    /// without the records.
     private var knownOffsets: [TopicPartition: FetchResponse.PartitionData] = [:]
 
     package init() {}
@@ -59,7 +60,8 @@ package final class SourceFetchSession {
                 let isValid = found.errorCode == .none && found.divergingEpoch.endOffset < 0
                 knownOffsets[partition] = isValid ? found : nil
             } else if response.throttleTimeMs == 0 {
-                // A leader that throttles this client also omits partitions that have changed.
+                // An omitted partition counts as unchanged only if the response was not throttled. A leader that
+                // throttles this client also omits partitions that have changed.
                 results[partition] = knownOffsets[partition]
                 if results[partition] == nil { handler.failed() }
             }

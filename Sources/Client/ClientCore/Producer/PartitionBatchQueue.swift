@@ -12,10 +12,11 @@ internal import Records
 final class PartitionBatchQueue {
     /// The condition that a requested bump of the producer epoch waits for.
     enum EpochBump {
-        /// No batch is in flight. No pending batch is in the log, so all of them get new sequence numbers.
+        /// The epoch bump waits until no batch is in flight. None of the pending batches has been written to the log,
+        /// so all of them can get new sequence numbers.
         case afterInFlightBatches
-        /// Every batch that has a sequence number has completed. Such a batch may be in the log, and a new sequence
-        /// number could duplicate its records.
+        /// The epoch bump waits until every batch that has a sequence number has completed. Such a batch may already be
+        /// in the log, so sending the batch with a new sequence number could duplicate its records.
         case afterSequencedBatches
     }
 
@@ -230,11 +231,13 @@ final class PartitionBatchQueue {
         for half in batch.splitInHalf() { reenqueue(half) }
     }
 
-    /// Requests a producer epoch bump because the broker has no state for the preceding sequence numbers.
+    /// Requests a producer epoch bump, which restarts the sequence numbers at 0. The bump is needed if the broker has
+    /// rejected a batch because it has no state for the sequence numbers before that batch.
     func requestEpochBump(_ bump: EpochBump) { pendingEpochBump = bump }
 
-    /// Bumps the producer epoch if that was requested and its condition holds. Queued batches get new sequence numbers.
-    /// Returns true if the epoch is exhausted. `identity` is then nil, and the producer needs a new producer ID.
+    /// Bumps the producer epoch if a bump was requested and the batches that the bump waits for have completed. Queued
+    /// batches get new sequence numbers. Returns true if the epoch was already at its maximum. `identity` is then nil,
+    /// and the producer needs a new producer ID.
     func bumpEpochIfNeeded() -> Bool {
         guard let bump = pendingEpochBump, inFlight.isEmpty,
             bump == .afterInFlightBatches || closed.allSatisfy({ $0.sequence == nil })

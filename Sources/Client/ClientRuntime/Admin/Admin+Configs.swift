@@ -6,8 +6,8 @@ internal import WireMessages
 extension Admin {
     /// Returns each resource's configuration entries with their sources, sorted by name.
     ///
-    /// - Parameter keys: The names of the entries to return, or nil for all settings. A broker returns Martlet's stored
-    ///   state only if `keys` names that state.
+    /// - Parameter keys: The names of the entries to return, or nil for all settings. Martlet stores some of its
+    ///   internal state in configs, and a broker returns such a config only if `keys` contains its name.
     public func describeConfigs(
         _ resources: [ConfigResource], keys: [String]? = nil
     ) async throws(ClientError) -> [(resource: ConfigResource, entries: [ConfigEntry])] {

@@ -77,8 +77,8 @@ final class ClientDriver {
 
     var now: Instant { runtime.loop.now }
 
-    /// Reports a rejected key store or trust store. The clients of tools and services have no logger, so they use the
-    /// log of their process, which the identity provider has.
+    /// Logs that a reloaded key store or trust store was rejected. The clients in tools and services have no logger.
+    /// Such a client passes the message to its identity provider, which writes the message to the process's log.
     private static func report(_ result: TLSReloadResult, to runtime: ClientRuntime) {
         guard case .rejected(let error) = result else { return }
         if let logger = runtime.instrumentation.logger {

@@ -1,5 +1,6 @@
-/// A declaration of the settings that a plug-in reads. The worker warns that all other settings have no effect
-/// (docs/design/connect.md). A name that ends with a dot stands for all names with that prefix.
+/// A declaration of the settings that a plug-in reads. For any other setting in the plug-in's config, the worker warns
+/// that the setting has no effect (docs/design/connect.md). A name that ends with a dot stands for all names with that
+/// prefix.
 public struct SettingUsage: Sendable {
     /// A condition under which some settings have no effect.
     public struct Rule: Sendable {

@@ -26,7 +26,8 @@ package struct ConversionCheck {
     package typealias Reference = (quantity: Quantity, sql: String)
 
     private let table: EventTable
-    /// The checked columns. `position` is an index into the row's values followed by the row's key.
+    /// The checked columns. `position` is an index into the concatenation of the row's value fields and the row's key
+    /// fields.
     private var columns: [(field: EventField, position: Int, reference: Reference)] = []
 
     /// Creates the check for the columns of `table`.

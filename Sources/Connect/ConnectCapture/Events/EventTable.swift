@@ -55,7 +55,8 @@ package final class EventTable {
         }
     }
 
-    /// Reports that an event lacks the real value of a column, so that the table does not count as verified.
+    /// Reports that a change event lacks the real value of a column. After such a report, the table does not count as
+    /// matching its topic.
     package func reportLostValue(_ cause: () -> String) {
         warnings.onLostValue?(name.description, cause)
     }
@@ -71,8 +72,8 @@ package final class EventTable {
         try buildSchemas()
     }
 
-    /// A row with arbitrary values. If the table is empty, the verification passes this row through the connector's
-    /// transforms instead of a real row.
+    /// A row with arbitrary values. The verification, which compares a table with its topic, passes a row through the
+    /// connector's transforms. The verification uses this row if the table is empty.
     package var sampleRow: EventRow {
         EventRow(
             key: keyFields.map { Self.sampleValue(of: $0.schema) },

@@ -86,8 +86,9 @@ package final class EventWriter {
         }
     }
 
-    /// Restores the connector's `WriterID` from the stored source offset. The events that a verification creates then
-    /// have the same ID as the task's events. Call this method before `identifyConnector`.
+    /// Restores the connector's `WriterID` from the stored source offset. A verification converts table rows to events
+    /// to compare them with the topic, and these events must have the same ID as the task's events. Call this method
+    /// before `identifyConnector`.
     package func restoreWriterID(from offset: SourceOffset?) throws(ConnectError) {
         let key = TableCheckTracker.offsetKey
         guard let json = try offset?.json(of: key, named: key) else { return }

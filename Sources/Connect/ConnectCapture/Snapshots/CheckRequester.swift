@@ -85,8 +85,8 @@ package final class CheckRequester {
         }
     }
 
-    /// Unblocks the verification threads that are waiting until database queries can see every transaction that the
-    /// task has streamed. The threads continue only if `isStreamVisible` returns true.
+    /// Unblocks the threads that compare tables with their topics, if `isStreamVisible` returns true. These threads
+    /// wait until database queries can see every transaction that the task has streamed.
     package func confirmVisibility(if isStreamVisible: () throws -> Bool) rethrows {
         let (requested, confirmed) = checks.withState { $0.visibility }
         guard requested > confirmed, try isStreamVisible() else { return }
@@ -95,9 +95,9 @@ package final class CheckRequester {
 
     func snapshotCompleted() { checks.withState { $0.tracker.requestChecksAfterSnapshot() } }
 
-    /// Serializes the tables' verification state into `stored` at the end of a batch. Also clears the warnings about
-    /// lost changes if a user has requested that. Returns true if a verification is waiting for the task's next source
-    /// offset.
+    /// Serializes the verification state of the tables into `stored` at the end of a batch of source records. Also
+    /// clears the warnings about lost changes if a user has requested that. Returns true if a comparison of a table
+    /// with its topic is waiting for the task's next source offset.
     package func finishBatch(snapshots: [SnapshotRequest]) -> Bool {
         if checks.withState({ exchange(&$0.isClearingRequested, with: false) }) {
             LossWarnings.clear(warnings, checks: checks)

@@ -11,8 +11,8 @@ package struct LossWarnings: Equatable {
     private static let offsetKey = "warnings"
 
     /// The kinds of warnings that report a missing or wrong change event. Each such warning triggers a comparison of
-    /// the affected tables with their topics. The warning remains even if the comparison finds no difference, because a
-    /// consumer may need the intermediate changes.
+    /// the affected tables with their topics. The comparison checks only the current rows, and a consumer may also need
+    /// the intermediate changes. The warning therefore remains even if the comparison finds no difference.
     package static let lostChangeKinds = [
         "changesLost", "changesMayBeMissing", "changesSkipped", "commitsUnconfirmed",
         "definitionRecovered", "eventSkipped", "incompleteKey", "keyNotInReplicaIdentity",

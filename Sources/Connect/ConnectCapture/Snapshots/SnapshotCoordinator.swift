@@ -31,8 +31,8 @@ package protocol SnapshotPart: AnyObject {
 /// The result of an attempt to begin reading the next group of rows (`SnapshotPart`) of a snapshot.
 package enum SnapshotAttempt {
     case began(any SnapshotPart)
-    /// The rows must be read later. Either a lock was not available, or a query would not yet see a transaction that
-    /// the task has already streamed.
+    /// The snapshot rows must be read later. Either a lock was not available, or a transaction that the task has
+    /// already streamed is not yet visible to queries.
     case postponed
     /// DDL has changed a table, so the tables must be listed again.
     case tablesChanged
@@ -99,8 +99,9 @@ package final class SnapshotCoordinator<Source: SnapshotSource> {
         (self.source, self.checks, self.context) = (source, checks, context)
     }
 
-    /// Begins a snapshot in a database transaction that the caller chooses through `attempt`. For example, the caller
-    /// can use the database state at which a new change stream starts.
+    /// Begins a snapshot. The closure `attempt` starts to read the rows, so the caller controls which database
+    /// transaction the snapshot uses. For example, the caller can use a transaction that sees the database at the
+    /// position at which a new change stream starts.
     package func begin(_ request: SnapshotRequest, with attempt: (Source) throws -> SnapshotAttempt)
         throws
     {
@@ -108,7 +109,8 @@ package final class SnapshotCoordinator<Source: SnapshotSource> {
         handle(try attempt(source))
     }
 
-    /// Performs the next step of the first pending snapshot. Returns nil if the stream must continue instead.
+    /// Performs the next step of the first pending snapshot. Returns nil if no snapshot rows can be written now, so
+    /// that the caller must read from the change stream instead.
     package func step(position: inout Source.Position, waiting limit: Duration) throws
         -> CaptureStep?
     {

@@ -154,8 +154,9 @@ final class BinlogSession {
         let captured = try existing.filter(settings.captures)
         decoder.cascades = try check.cascadingKeys(captured: captured)
         // A change of a table's fingerprint triggers a comparison of the table with its topic. The fingerprint omits
-        // the table's definition, because the binlog has every DDL statement. It lists the cascading foreign keys,
-        // because a new foreign key may have changed rows before this method found the key.
+        // the table's definition, because the task sees every DDL statement in the binlog. The fingerprint includes the
+        // cascading foreign keys, because a new foreign key may have changed rows without binlog events before this
+        // method found the key.
         checks.update(
             to: captured.map {
                 ($0, .init(definition: "", logging: decoder.cascades.fingerprint(of: $0)))

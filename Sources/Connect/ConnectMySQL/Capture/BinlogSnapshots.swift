@@ -34,10 +34,11 @@ final class BinlogSnapshots: SnapshotSource {
 
     var isInTransaction: Bool { decoder.isInTransaction }
 
-    /// Returns true if all streamed transactions are visible to new queries. A server sends a transaction shortly
-    /// before the transaction becomes visible.
+    /// Returns true if new queries can see all transactions that the task has streamed. The server sends a transaction
+    /// in the binlog stream shortly before queries can see that transaction.
     func isStreamVisible(at position: BinlogPosition) throws -> Bool {
-        // The task has already written events of the open transaction, but `position` does not include it yet.
+        // The task has already written change events for the current transaction, but `position` does not include that
+        // transaction yet. The check below would therefore miss the transaction.
         guard !decoder.isInTransaction else { return false }
         guard catalog.isMariaDB else {
             return try isCommitted(position) ?? catalog.unfinishedCommits().isEmpty

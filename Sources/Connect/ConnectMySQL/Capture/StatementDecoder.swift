@@ -91,7 +91,8 @@ struct StatementDecoder {
                 remedy: "Set binlog_format=ROW in the server and in all sessions.")
         }
         guard !targets.allSatisfy({ settings.isSystemDatabase($0.schema) }) else { return }
-        // The statement may still have changed a captured table through a view, a trigger or a function.
+        // The statement names no captured table as its target. It may still have changed a captured table through a
+        // view, a trigger or a function.
         writer.events.checks.recordLostEvents(
             in: nil,
             because: "A session whose binlog_format is not ROW has logged a statement as text",

@@ -69,9 +69,10 @@ struct ColumnDefinition: Equatable {
     var hasCharacterSet: Bool { [.char, .varchar, .text, .enumeration, .set].contains(kind) }
 
     /// The maximum length of the column's values, which determines whether a snapshot can sort by the column. The
-    /// length of a string column is in characters or bytes. The value is 0 for any other type that has an exact order.
+    /// length is in characters for a text column, and in bytes for a binary column. The result is 0 for the other types
+    /// that a snapshot can sort by, such as integers and dates.
     ///
-    /// The value is nil if the length is unbounded, or if a comparison with a literal may order the values differently
+    /// The result is nil if the length is unbounded, or if a comparison with a literal may order the values differently
     /// than ORDER BY does.
     fileprivate var sortedLength: Int? {
         switch kind {
@@ -108,8 +109,9 @@ struct TableDefinition: Equatable {
 
     /// The maximum length of a string column in `orderingKey`, in characters.
     private static let sortedLengthMax = 1_024
-    /// The value of `max_sort_length` in the connector's sessions. The collation weights of one character take at most
-    /// 48 bytes: eight weights of two bytes on each of three levels.
+    /// The value of `max_sort_length` in the connector's sessions, which allows 64 bytes for each character of a key.
+    /// That is enough, because the collation weights of one character take at most 48 bytes: eight weights of two bytes
+    /// on each of three levels.
     static let sortKeyBytesMax = 64 * sortedLengthMax
 
     var columns: [ColumnDefinition] = []

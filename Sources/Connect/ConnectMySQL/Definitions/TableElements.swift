@@ -68,7 +68,8 @@ extension TableDefinition {
     /// table.
     mutating func readColumn(_ tokens: inout SQLTokens) throws(UnknownSyntax) -> ColumnDefinition {
         let name = try tokens.name()
-        // The server creates one unique key for a column, however many of its attributes declare that key.
+        // Several attributes of a column can declare a unique key, such as SERIAL and UNIQUE. The server creates only
+        // one key in that case, so a flag is enough.
         var isUnique = tokens.keyword == "SERIAL"
         var column = try ColumnDefinition(name: name, typeFrom: &tokens)
         while !tokens.isAtEnd, !["FIRST", "AFTER", "PARTITION"].contains(tokens.keyword) {

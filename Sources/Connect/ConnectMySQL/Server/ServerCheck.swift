@@ -145,7 +145,8 @@ struct ServerCheck {
     /// Returns true if the database user's privileges may hide a table that the connector's filters match. Such a table
     /// matters because the binlog also contains the rows of tables that the user cannot see.
     func mayHideCapturedTables() throws -> Bool {
-        // Without the global SELECT privilege, a query of a nonexistent database fails with a permission error.
+        // Test for the global SELECT privilege, with which no table is hidden. Without that privilege, a query of a
+        // nonexistent database fails with a permission error.
         if try canReadAllTables(in: Self.missingName) { return false }
         let tables = settings[CaptureKeys.tablesIncluded]
         if Self.areAllNames(tables.texts) {
@@ -184,14 +185,16 @@ struct ServerCheck {
         }
     }
 
-    /// Returns the foreign keys whose changes the server does not write to the binlog.
+    /// Returns the foreign keys with a CASCADE or SET NULL action. The server does not write the row changes that these
+    /// actions make to the binlog.
     func cascadingKeys(captured: [TableName]) throws -> CascadingKeys {
         // From version 9.6 on, MySQL enforces foreign keys in the SQL layer instead of the storage engine, and
         // therefore writes cascaded changes to the binlog.
         guard catalog.isMariaDB || catalog.version.lexicographicallyPrecedes([9, 6]) else {
             return CascadingKeys()
         }
-        // MariaDB hides REFERENTIAL_CONSTRAINTS from a user who has only SELECT, so read the rules from the DDL.
+        // MariaDB hides REFERENTIAL_CONSTRAINTS from a user who has only the SELECT privilege. Therefore read the ON
+        // DELETE and ON UPDATE actions from each table's CREATE TABLE statement.
         let query: SQLStatement = """
             SELECT DISTINCT table_schema, table_name FROM information_schema.KEY_COLUMN_USAGE
             WHERE referenced_table_name IS NOT NULL

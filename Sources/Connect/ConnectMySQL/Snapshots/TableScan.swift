@@ -27,8 +27,9 @@ final class TableScan {
     /// The indexes of the key columns whose text is ambiguous. The query selects their exact values as additional
     /// columns.
     private let exactIndexes: [Int]
-    /// The check that compares converted values with numbers that the database computes. The query selects these
-    /// numbers as its last columns. The value is nil unless the scan is part of a verification.
+    /// The check that compares converted values with numbers that the database computes for the same columns. The query
+    /// selects these numbers as its last columns. The property is nil unless the scan reads the rows for a comparison
+    /// of the table with its topic.
     private let conversionCheck: ConversionCheck?
     private var current = RawRow()
     private var spare = RawRow()
@@ -130,7 +131,8 @@ final class TableScan {
         try table.cells(of: current.bytes, ranges: current.ranges, hasBinaryJSON: hasBinaryJSON)
     }
 
-    /// Converts the current row for a verification, and checks the converted values.
+    /// Converts the current row for a comparison of the table with its topic. Also checks the converted values against
+    /// the numbers that the database has computed (see `ConversionCheck`).
     func checkedRow() throws -> EventRow {
         let row = try table.row(of: cells())
         let references = current.ranges.dropFirst(table.converters.count)

@@ -13,7 +13,8 @@ final class CapturedTable {
     let converters: [ColumnConverter?]
     /// The indexes of the columns by which snapshots order the rows.
     let orderingIndexes: [Int]
-    /// The collation of each text column of the key, by column name. Only snapshots provide the collations.
+    /// The collation of each text column of the key, by column name. The collations are known only if the table is read
+    /// for a snapshot.
     let keyCollations: [String: String]
     /// True if the connector emits change events for the table. A signal table is decoded even if it is not captured.
     let isCaptured: Bool

@@ -6,8 +6,8 @@ internal import ConnectDatabase
 ///
 /// Each conversion returns nil if the schema cannot represent the value.
 final class ColumnConverter {
-    /// The kinds of column values for which a change event contains a substitute, as in Debezium. The raw value is the
-    /// text for the warning.
+    /// The kinds of column values that a change event replaces with a substitute value, as Debezium does. The raw value
+    /// of each case is the text of the warning for the user.
     enum Alteration: String {
         case date = """
             a zero date, an invalid date or a year below 100, for which the events contain null or another day. \

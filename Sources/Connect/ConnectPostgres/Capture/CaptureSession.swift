@@ -93,7 +93,8 @@ final class CaptureSession {
         if isStandby, try !catalog.isStandby() { try updateTimeline(of: &position) }
     }
 
-    /// Moves the position to the server's timeline, which a standby can change without interrupting the stream.
+    /// Updates `position` with the server's current PostgreSQL timeline. A standby server can switch to a new timeline
+    /// without interrupting the replication stream.
     private func updateTimeline(of position: inout CapturePosition) throws {
         isStandby = try catalog.isStandby()
         let current = try TimelineHistory(

@@ -57,7 +57,8 @@ final class ChangeDecoder {
         case "C": try decodeCommit(&message, position: &position)
         case "R":
             let relation = try message.readRelation()
-            // A Relation message precedes the first change after each rename.
+            // Detect changes that were made while a captured table had another name. After each rename, PostgreSQL
+            // sends a Relation message with the new name before the table's next change.
             if let name = capturedNames[relation.id], name != relation.name,
                 name.description != settings.signalTable
             {

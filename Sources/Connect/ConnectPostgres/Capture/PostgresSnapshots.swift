@@ -7,8 +7,9 @@ internal import SQLClient
 /// transaction. The task writes these rows after the events of all transactions that were visible to the reading
 /// transaction, and before all other events.
 final class PostgresSnapshots: SnapshotSource {
-    /// The number of recently streamed transactions for which the task checks that a new snapshot sees them. Older
-    /// transactions need no check, because a streamed transaction is invisible only until its commit finishes.
+    /// The number of recently streamed transactions that the task remembers, in order to check that they are visible in
+    /// each new snapshot. Older transactions need no check, because a streamed transaction is invisible only until its
+    /// commit finishes.
     private static let recentTransactionsMax = 8_192
 
     /// The replication stream, or nil with `snapshot.mode=initial_only`.
@@ -35,14 +36,15 @@ final class PostgresSnapshots: SnapshotSource {
 
     var isInTransaction: Bool { decoder.isInTransaction }
 
-    /// Records that the stream has begun a transaction.
+    /// Records that the replication stream has reached the start of the transaction `id`.
     func transactionBegan(_ id: UInt32) {
         if reader?.visibility.contains(id) == false { isOvertaken = true }
         assumeStreamed(transaction: id)
     }
 
-    /// Adds a transaction to the streamed transactions that every new snapshot must see. The task may have returned the
-    /// transaction's events before it last reconnected.
+    /// Adds a transaction to the list of streamed transactions that must be visible in every new snapshot. The task
+    /// also calls this method for a partly processed transaction when it reconnects, because it may already have
+    /// emitted some events of that transaction.
     func assumeStreamed(transaction id: UInt32) {
         if recentTransactions.count == 2 * Self.recentTransactionsMax {
             recentTransactions.removeFirst(Self.recentTransactionsMax)

@@ -26,7 +26,8 @@ struct SnapshotQuery {
 
     func returnsColumn(_ column: String) -> Bool { provided?.contains(column) ?? true }
 
-    /// Returns a COPY statement that begins at the key `start`, or at the first row if `start` does not match `order`.
+    /// Returns a COPY statement that reads the rows from the key `start` onward. The statement begins at the first row
+    /// if `start` does not have one value for each column in `order`.
     ///
     /// - Parameter expressions: SQL expressions that the statement selects after the columns.
     func copyStatement(

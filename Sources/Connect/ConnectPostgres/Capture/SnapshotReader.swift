@@ -156,7 +156,8 @@ final class SnapshotReader: SnapshotPart {
             source.marker = marker
             scan.block = (marker, writer.sourceField(source, table: scan.table.name))
         }
-        // The query returns the numbers for `ConversionCheck` after the table's columns.
+        // The cells after the table's columns hold the reference values that PostgreSQL has computed. `ConversionCheck`
+        // compares the converted column values with these reference values.
         let columnCount = scan.table.relation.columns.count
         let references = held.tuple.cells.dropFirst(columnCount).map { $0.text(in: held.bytes) }
         if scan.conversionCheck != nil { held.tuple.cells.removeLast(references.count) }

@@ -25,9 +25,9 @@ internal import SQLClient
 /// transaction is still open, so that the table is compared with its topic again when the transaction has ended.
 struct TableFingerprints {
     private struct Versions {
-        /// The versions of the catalog rows that define the table.
+        /// The row versions (`xmin`) of the system catalog rows that define the table.
         let definition: String
-        /// The versions of the catalog rows that publish the table.
+        /// The row versions (`xmin`) of the system catalog rows that make the table part of the publication.
         let publication: String
         /// The number of rows that have been inserted, updated or deleted.
         let writes: String
@@ -56,7 +56,8 @@ struct TableFingerprints {
             .map { table in
                 let members = table.isPartitioned ? trees[table.rootID] ?? [] : [table]
                 let definition = members.map { versions[$0.id]?.definition ?? "" }
-                // If the stream omits the writes to a table, only the server's statistics show those writes.
+                // The replication stream may omit the writes to some tables or partitions. Add their write counts from
+                // the server's statistics to the fingerprint, because nothing else reveals these writes.
                 let omitted = members.filter { !coverage.isStreamed($0) }.map {
                     versions[$0.id]?.writes ?? ""
                 }
@@ -71,7 +72,7 @@ struct TableFingerprints {
             }
     }
 
-    /// Returns the versions of each table by the table's OID.
+    /// Returns the catalog row versions and the other inputs of each table's fingerprint, keyed by the table's OID.
     private func readVersions() throws -> [UInt32: Versions] {
         let hasFilters = catalog.connection.serverVersion >= 150_000
         // The row in `pg_depend` changes when a table moves out of a published schema, and when the table moves back.

@@ -13,8 +13,8 @@ struct LastSentTransaction: Equatable {
 ///
 /// A server that was restored from a disk snapshot keeps its timeline and its slots. Such a server writes new
 /// transactions at LSNs that the source offset has already passed. To detect the restore, the task starts the stream
-/// before the offset. The check passes only if the server sends the same last transaction again, and sends no other
-/// transaction before the offset.
+/// before the offset. The check passes only if the server resends the last transaction that the task had received, and
+/// sends no other transaction before the offset.
 struct WALReplayCheck {
     enum Verdict {
         /// The stream has not reached the stored offset yet, so it repeats transactions that the task has processed.

@@ -59,8 +59,8 @@ extension TableCheckTracker {
     /// `definition/logging/storage.topicName.topicID` without the unknown parts, and ends with `.e` if records of the
     /// topic have expired.
     package func stored(settingsDigest: String) -> String {
-        // Store the tables that have a warning first, because the size limit may cut off the list, and a restarted task
-        // cannot detect the cause of such a warning again.
+        // Serialize the tables with a warning before the other tables. The size limit may drop the last tables of the
+        // list, and a restarted task could not rediscover the cause of a dropped warning.
         let ordered = entries.map { ($1.incident == nil && $1.differingRows == nil ? 1 : 0, $0) }
             .sorted { $0 < $1 }
         var (members, bytes) = ([JSONValue.Member](), 0)
@@ -95,8 +95,8 @@ extension TableCheckTracker {
                 .failed, "The offset's member \(offsetKey) is \(error).",
                 remedy: "Remove the member from the offset.")
         }
-        // An empty settings digest never equals the digest of a task's settings, so the task compares all verified
-        // tables with their topics again.
+        // Store the state with an empty digest of the connector settings. The task then assumes that its settings have
+        // changed, and compares all verified tables with their topics again.
         let tracker = TableCheckTracker(stored: json, settingsDigest: "")
         var result = offset
         result[offsetKey] = .string(tracker.stored(settingsDigest: ""))

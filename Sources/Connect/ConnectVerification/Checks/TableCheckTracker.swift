@@ -30,14 +30,15 @@ package struct TableCheckTracker: Sendable {
     /// The texts that summarize a captured table's definition and how the database logs the table's changes. If any
     /// text changes, the table must be compared with its topic again.
     package struct Fingerprint: Sendable {
-        /// A text that changes with each DDL statement that can change the table's rows. Comparing the table with its
+        /// A string that changes with each DDL statement that can change the table's rows. Comparing the table with its
         /// topic reveals all effects of such a statement.
         let definition: String
-        /// A text that changes if the database's log may have omitted inserts, updates or deletes of the table for some
-        /// time.
+        /// A string that changes whenever the database's transaction log may have omitted some inserts, updates or
+        /// deletes of the table.
         let logging: String
-        /// A text that changes with each rewrite of the table that may have ended a period without logging, or nil if
-        /// the catalog has no such text for the table. A change from nil or to nil is no evidence of a rewrite.
+        /// A string that changes when the database rewrites the table in a way that may mean that the table was
+        /// temporarily unlogged. The value is nil if the catalog has no such information for the table. A change from
+        /// nil or to nil is no evidence of a rewrite.
         let storage: String?
 
         package init(definition: String, logging: String, storage: String? = nil) {
@@ -91,16 +92,17 @@ package struct TableCheckTracker: Sendable {
     private static let storageDigestLength = 4
     private static let retryDelayMin: Int64 = 1_000
     private static let retryDelayMax: Int64 = 600_000
-    /// The pause between two comparisons of a table that a recurring event triggers, as a multiple of the time that the
-    /// previous comparison spent reading.
+    /// The backoff between two comparisons of a table with its topic, as a multiple of the time that the previous
+    /// comparison spent reading. The backoff applies if a recurring event, such as a cascading delete, triggers the
+    /// comparisons.
     private static let backoffFactor: Int64 = 10
 
     var entries: [String: Entry] = [:]
     /// The tables that are no longer captured, for example because of a rename, with the most recent table last. If
     /// such a table is captured again, its consumers have missed the changes that were made in between.
     var absentTables: [String] = []
-    /// The description of an incident that may have lost change events before all captured tables were listed. `update`
-    /// records the incident for each table that it adds.
+    /// The description of an incident that may have lost change events, if the incident occurred before the tracker had
+    /// the full list of captured tables. `update` records this incident for each table that it adds later.
     var unlistedLoss: String?
     /// The ID that the connector puts into the headers of its events, or nil if the task has never connected to the
     /// database.
@@ -230,8 +232,9 @@ package struct TableCheckTracker: Sendable {
         }
     }
 
-    /// Clears the recorded events that may have changed rows without change events. The task calls this method when
-    /// the user has accepted that some tables cannot be verified.
+    /// Clears the recorded incidents of all tables. An incident is an occurrence, such as DDL, that may have changed
+    /// rows without producing change events. The task calls this method when the user has accepted that some tables
+    /// cannot be verified.
     package mutating func acceptIncidents() {
         for name in tables { entries[name]?.incident = nil }
         unlistedLoss = nil
@@ -271,10 +274,12 @@ package struct TableCheckTracker: Sendable {
             let delay = min(Self.retryDelayMin << min(entry.failures, 20), Self.retryDelayMax)
             entry.failures += 1
             entry.request?.notBefore = now + max(delay, readingTime)
-            // Show the failure only if a comparison is still pending. Never replace a known difference with a failure.
+            // Show the failure in the table's status only if a request for a comparison is still pending. If the status
+            // shows differing rows, keep that result instead of the failure.
             if entry.request != nil, entry.differingRows == nil { entry.outcome = outcome }
         } else {
-            // Retention can hide a difference, so only a conclusive comparison clears the warning about a difference.
+            // An inconclusive comparison may have missed the differences that an earlier comparison found, for example
+            // because retention has deleted records. Record an incident, so that the table keeps a warning.
             if entry.differingRows != nil, case .unverifiable = outcome, entry.incident == nil {
                 entry.incident = Incident(event: "An earlier check has found differences")
             }

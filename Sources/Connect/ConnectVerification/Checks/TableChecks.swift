@@ -24,9 +24,9 @@ package final class TableChecks: Sendable {
         package var isOffsetRequested = false
         /// True if a user has requested that the task clears its warnings about lost changes.
         package var isClearingRequested = false
-        /// Two counters with which a verification thread waits until database queries can see all transactions that the
-        /// task has streamed. The thread increments `requested`. The task raises `confirmed` to that number once the
-        /// transactions are visible.
+        /// Two counters that let a verification thread wait until all transactions that the task has streamed are
+        /// visible to database queries. The thread increments `requested`. Once the transactions are visible, the task
+        /// sets `confirmed` to the value of `requested`.
         package var visibility = (requested: 0, confirmed: 0)
     }
 

@@ -67,8 +67,8 @@ extension TableCheckTracker {
         case .unverifiable(let cause), .failed(let cause): detail = cause
         }
         let isChecking = runsChecks && entry.request != nil && entry.failures < failuresMax
-        // Hold back the warning about an incident only if a pending comparison is likely to show that the table is
-        // correct.
+        // An incident, such as DDL, may have changed rows without change events. Warn about the incident, unless a
+        // pending comparison is likely to show that the topic still matches the table.
         let mayBeCleared = isChecking && !hasLostEvents && !entry.showsProblem
         if state == .unverified, entry.incident != nil, !mayBeCleared {
             let reason = isChecking ? "" : detail.map { " \($0)" } ?? ""

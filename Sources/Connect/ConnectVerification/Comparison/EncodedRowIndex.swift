@@ -10,8 +10,8 @@ package struct EncodedRowIndex {
     package enum Verdict {
         case matches
         case needsComparison
-        /// The table has an earlier row with the same key, and that row was equal to the key's record.
-        /// `TableComparison` must receive both rows to report the duplicate key.
+        /// The table scan has already returned a row with the same key, and that row was equal to the key's latest
+        /// record. `TableComparison` must receive both rows to report the duplicate key.
         case duplicatesMatchedRow
     }
 
@@ -68,7 +68,7 @@ package struct EncodedRowIndex {
         decodeKey: () throws(Failure) -> RowKey?
     ) throws(Failure) {
         guard isUsable else { return }
-        // A record without a key may be a truncate event.
+        // Disable the index, because a record without a key may be a truncate event, which affects all rows.
         guard let hash = key?.hashValue else { return disable() }
         var entry = Entry(
             rowHash: value.map(rowHash) ?? 0, partition: partition,

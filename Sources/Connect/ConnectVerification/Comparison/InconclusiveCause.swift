@@ -34,8 +34,8 @@ package enum InconclusiveCause: Equatable, Sendable {
     /// is the reason.
     case skippedValues(String)
 
-    /// True if this cause can prevent the comparison from finding a real difference. Any other cause makes a comparison
-    /// inconclusive only if the cause explains a mismatch that was found.
+    /// True if this cause can prevent the comparison from finding a real difference. If the value is false, the cause
+    /// makes a comparison inconclusive only if the comparison finds a mismatch that the cause explains.
     var canHideDifferences: Bool {
         switch self {
         case .omittedRows, .unknownWriter, .placeholder: false
@@ -45,8 +45,8 @@ package enum InconclusiveCause: Equatable, Sendable {
         }
     }
 
-    /// Returns true if this cause can produce the given kind of mismatch between a table and its topic, although no
-    /// change was lost.
+    /// Returns true if this cause can produce the given kind of mismatch between a table and its topic even when the
+    /// connector has lost no change.
     ///
     /// - Parameter isKeyless: True if the table has no key, so that the comparison counts identical rows. A missing row
     ///   or record may then affect the count of any row.

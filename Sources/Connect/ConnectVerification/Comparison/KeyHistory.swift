@@ -32,8 +32,9 @@ struct KeyHistory {
         case onlyInTable
         case onlyInTopic
         case different(columns: [Int])
-        /// The row equals none of the key's records, but the key changed during the table scan. Compaction may have
-        /// removed the equal record, or the change may have corrected a difference.
+        /// The table row equals none of the key's records in the topic, but the row changed during the table scan. The
+        /// mismatch is therefore not proven: compaction may have removed the matching record, or the change may have
+        /// corrected a difference.
         case undecided
         /// All comparable columns are equal, but the topic has only a placeholder for an unchanged large (TOAST)
         /// column.

@@ -13,8 +13,8 @@ struct KeylessRowHistory {
     private var sum: Int64 = 0
     private var firstPartition: Int?
     private var isInSeveralPartitions = false
-    /// The row's insertions minus its deletions, in the records that are concurrent with the table scan. The value is
-    /// nil if no such record affects the row.
+    /// The number of insert events minus the number of delete events for this row, among the records that were written
+    /// during the table scan. The value is nil if no such record affects the row.
     private var changeInWindow: Int64?
 
     /// The number of copies of the row that the topic had before the table scan began.
@@ -35,8 +35,8 @@ struct KeylessRowHistory {
     func verdict(truncations: TruncateEvents) -> KeyHistory.Verdict {
         if truncations.isInWindow, copiesInTable == 0 { return .equal }
         if let changeInWindow {
-            // The row changed during the table scan, so the scan may or may not have seen the change. If the row has
-            // several copies, the change could hide a missing or an additional copy.
+            // The row changed during the table scan, so the scan may or may not have seen the change. If the table has
+            // several identical rows, the change could hide that the topic has too few or too many such rows.
             let counts = [copiesInTable, copiesInTopic, copiesInTopic + changeInWindow]
             return counts.allSatisfy { $0 == 0 || $0 == 1 } ? .equal : .undecided
         }

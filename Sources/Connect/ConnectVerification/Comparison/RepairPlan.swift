@@ -17,8 +17,8 @@ package struct RepairPlan: Equatable, CustomStringConvertible {
         guard writes + deletes > 0 else { return nil }
     }
 
-    /// True if the repair is so large that it needs the user's consent. Many differing rows are often intended, or have
-    /// a systematic cause.
+    /// True if the repair is so large that it needs the user's consent. When many rows differ, the difference is often
+    /// intentional or has a systematic cause.
     package var isLarge: Bool {
         writes + deletes > max(Self.rowsWithoutConsentMax, tableRows / 100)
     }

@@ -11,8 +11,9 @@ package final class TableComparison {
         /// The number of the table's rows with this key, and the encoded record for such a row. The number exceeds 1
         /// only for identical rows of a table without a key.
         package let inTable: (count: Int64, payload: [UInt8])
-        /// The number of rows with this key according to the topic, and an encoded record for such a row. If the topic
-        /// has more such rows than the table, the record is the latest record that wrote such a row.
+        /// The number of rows with this key according to the topic's records, and the encoded record of one of these
+        /// rows. If the topic has more rows with this key than the table has, `payload` is the latest record that wrote
+        /// such a row.
         package let inTopic: (count: Int64, payload: [UInt8])
         package let key: RowKey
     }
@@ -24,15 +25,15 @@ package final class TableComparison {
         var columnNumbers: [String: Int] = [:]
         var truncations = TruncateEvents()
         var isKeyless = false
-        /// For each kind of mismatch, the first recorded cause that can produce such a mismatch although no change was
-        /// lost.
+        /// For each kind of mismatch, the first recorded cause that explains such a mismatch without a lost change
+        /// event.
         var explanations: [TableComparisonResult.Finding: InconclusiveCause] = [:]
     }
 
     private struct KeyState {
         var history: KeyHistory
-        /// The number of the table's rows with this key. For a table without a key, this value also counts the copies
-        /// of the row in the topic.
+        /// The number of the table's rows with this key. For a table without a key, this value also tracks how many
+        /// identical rows exist according to the topic's records.
         var copies = KeylessRowHistory()
         var rowPayload: [UInt8] = []
         var recordPayload: [UInt8] = []
@@ -97,8 +98,8 @@ package final class TableComparison {
                 columns: digests(of: row, in: group), payload: payload))
     }
 
-    /// Adds to the row count of a result the rows that the caller has already found equal to their records. The caller
-    /// does not pass these rows to the comparison.
+    /// Adds `count` to the number of rows in the result of `group`. The caller uses this method for rows that it has
+    /// already found equal to their records, and that it therefore does not pass to the comparison.
     package func countEqualRows(_ count: Int, in group: Int) {
         groups[group].result.rowCount += Int64(count)
     }
@@ -186,7 +187,8 @@ package final class TableComparison {
     private func digests(of row: DigestedRow, in group: Int) throws -> [ValueDigest] {
         var digests = [ValueDigest](repeating: .absent, count: groups[group].columnNames.count)
         for (position, (name, digest)) in row.columns.enumerated() {
-            // Most rows have their columns in the same order, so try the position before hashing the name.
+            // Most rows list their columns in the same order, so first check whether the known column at this position
+            // has the same name. That check avoids a dictionary lookup.
             let isInOrder = position < digests.count && groups[group].columnNames[position] == name
             if let number = isInOrder ? position : groups[group].columnNumbers[name] {
                 digests[number] = digest

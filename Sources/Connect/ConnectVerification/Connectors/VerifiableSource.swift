@@ -48,9 +48,9 @@ package protocol CapturedTableReader: AnyObject {
     /// reader can still read other tables.
     func readRows(of table: String, _ receive: (ConnectRecord) throws -> Void) throws(ConnectError)
 
-    /// Returns true if an ordinary query of the table has to wait for a lock. During `readRows`, that means that a DDL
-    /// statement is waiting for this reader's lock. All other queries of the table are then queued behind the DDL
-    /// statement.
+    /// Returns true if an ordinary query of the table would have to wait for a lock. During `readRows`, a true result
+    /// means that a DDL statement is waiting for this reader's lock, and that all other queries of the table are queued
+    /// behind the DDL statement.
     func isBlocked(_ table: String) throws(ConnectError) -> Bool
 
     /// Returns the reason why the events from `readRows` lack values of the table, or nil if the events are complete.
@@ -59,8 +59,8 @@ package protocol CapturedTableReader: AnyObject {
     /// Returns true if a value is the placeholder for a value that an update did not change.
     func isPlaceholder(_ value: Value) -> Bool
 
-    /// Records the current position of the database's log. That position is after every change that `readRows` has
-    /// seen.
+    /// Remembers the current position of the database's transaction log for `isMarkReached`. That position is after
+    /// every change that `readRows` has seen.
     func markLogPosition() throws(ConnectError)
 
     /// Returns true if the connector's stored offsets have reached the marked position, and no snapshot is running.

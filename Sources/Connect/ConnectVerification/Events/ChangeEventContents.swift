@@ -44,9 +44,9 @@ package enum ChangeEventContents {
         event.key.value.isNull && field("op", of: event) == .string("t")
     }
 
-    /// Returns a digest of a row's values in the form of a key. The digest omits null values, so that adding a column
-    /// without a default does not change the digest. Verification reports show the digest instead of the row, because
-    /// they must not reveal the values.
+    /// Returns a digest of a row's values, which serves as the key of a row in a table without a key. The digest omits
+    /// null values, so that adding a column without a default does not change the digest. Verification reports show the
+    /// digest instead of the row, because a report must not reveal column values.
     private static func identity(ofRow name: String, in event: ConnectRecord, columns: Set<String>?)
         -> RowKey?
     {

@@ -1,12 +1,13 @@
 package import ConnectAPI
 
-/// The construction of the records with which a repair removes a key from a topic.
+/// The methods that build the delete records with which a repair removes a key from a topic.
 ///
-/// The row no longer exists, and a record cannot be converted back into a row. A repair therefore builds the delete
-/// records from the key's last record. To find the fields that must change, the repair compares the records of a sample
-/// insert and a sample delete.
+/// The table no longer has the row, and a record cannot be converted back into a row. A repair therefore builds the
+/// delete records by modifying the key's last record. To find the fields that must change, the repair compares the
+/// record of a sample insert event with the record of a sample delete event.
 extension RecordLayout {
-    /// Returns true if `deletion(after:)` produces the same records for a sample row as the connector's pipeline does.
+    /// Returns true if the delete records that `deletion(after:)` builds for a sample row equal the delete records that
+    /// the connector's transforms and converters produce for that row.
     func reproducesSampleDeletion() -> Bool {
         let expected = samples.withOtherRow
         return deletion(after: expected.create).elementsEqual(expected.deletion) {
@@ -31,9 +32,9 @@ extension RecordLayout {
         }
     }
 
-    /// Returns `target` with the field changes that turn the sample insert `change.write` into the sample delete
-    /// `change.delete`. This method adds no field and changes no field's type, because `target` may have an older
-    /// schema.
+    /// Converts the record value `target` into the value of a delete record. `change` holds the values of a sample
+    /// insert record and a sample delete record, and this method changes the fields of `target` in which the two
+    /// samples differ. The method adds no field and changes no field's type, because `target` may have an older schema.
     private static func applying(
         _ change: (write: Value, delete: Value), to target: Value,
         rows: (sample: ValueDigest, deleted: Value)

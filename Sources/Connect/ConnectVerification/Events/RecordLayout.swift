@@ -17,7 +17,8 @@ package struct RecordLayout {
     /// The columns whose values identify a row if the records have no key (docs/design/capture.md).
     private let keylessColumns: Set<String>?
     private let origin: RecordOrigin
-    /// The connector's ID, or nil if its events have no context headers.
+    /// The ID that the connector writes into each event's header `__debezium.context.runId`, or nil if the events lack
+    /// that header.
     private let writer: WriterID?
     let samples: SampleRecords
     /// The names of the nested fields that lead from a record's value to the row, such as `after`.
@@ -26,8 +27,9 @@ package struct RecordLayout {
     /// The field values that mark a record as a deletion, such as `__deleted=true`. The list is empty if a delete
     /// record has a null row instead.
     private var deletionMarkers: [DeletionMarker] = []
-    /// True if a repair can build delete records with `deletion(after:)`. The value is false if these records would
-    /// contain values of the sample row, for example in a header.
+    /// True if a repair can build delete records with `deletion(after:)`. That method uses the records of a sample row
+    /// as a template. The value is false if values of the sample row would remain in the result, for example in a
+    /// header.
     package private(set) var canConstructDeletions = false
 
     package var isKeyless: Bool { keylessColumns != nil }
@@ -126,13 +128,13 @@ package struct RecordLayout {
                 EncodedRowIndex.row(in: $0, before: terminator)
             }
         }
-        // If two different rows give the same bytes, the converter writes `source.version` before the row. The version
-        // then cannot mark the end of the row.
+        // If two different rows have the same bytes before the terminator, the converter must have written
+        // `source.version` before the row. That field then cannot mark the end of the row.
         return rows[0] == rows[1] ? nil : EncodedRowIndex(terminator: terminator, keysMax: keysMax)
     }
 
-    /// Returns true if a record of a table without a key has a column that the table lacked when this layout was
-    /// derived.
+    /// Returns true if the table has no key and `record` has an unknown column. A column is unknown if the table did
+    /// not have it when this layout was derived.
     package func hasUnknownColumn(_ record: ConnectRecord) -> Bool {
         guard let keylessColumns else { return false }
         return ChangeEventContents.columnNames(of: record)?.isSubset(of: keylessColumns) == false
@@ -212,17 +214,17 @@ package struct RecordLayout {
             deletes.allSatisfy { $0.map { digest(ofField: name, in: $0) } == ValueDigest(value) }
                 && !writes.contains { digest(ofField: name, in: $0) == ValueDigest(value) }
         }
-        // Prefer metadata fields, such as a copy of the event's `op`. The other candidates may be table columns, which
-        // DDL can change.
+        // Prefer metadata fields, such as a copy of the event's `op`, as the fields that mark a deletion. The other
+        // candidate fields may be table columns, which DDL can change.
         let operations = markers.filter { metadataFields.contains($0.name) }
         deletionMarkers = (operations.isEmpty ? markers : operations).map(DeletionMarker.init)
     }
 
-    /// Throws unless this layout interprets each sample record as the insert, update or delete that produced the
-    /// record.
+    /// Checks this layout against the sample records. Throws if the layout misreads a sample record, for example if it
+    /// does not recognize the record of a delete event as a deletion.
     private func checkSamples() throws(ConnectError) {
         let key = writtenKey(of: samples.snapshot)
-        // An update of a row without a key removes a copy of the old row, and adds a copy of the new row.
+        // In a table without a key, an update has two effects: it deletes the old row and inserts the new row.
         guard key != nil, samples.writes.allSatisfy({ writtenKey(of: $0) == key }),
             effects(of: samples.update)?.map(\.key) == (isKeyless ? [key, key] : [key]),
             writtenKey(of: samples.withOtherRow.create) != nil

@@ -1,6 +1,6 @@
 internal import ConnectAPI
 
-/// The fields and headers in which the records of one table name their connector, their database and their table. A
+/// The fields and headers that identify the origin of a table's records: the connector, the database and the table. A
 /// verification uses these values to distinguish the table's records from other records in the same topic.
 struct RecordOrigin {
     enum Part { case connector, database, table }
@@ -19,8 +19,9 @@ struct RecordOrigin {
 
     private var names: [(part: Part, location: Location, value: Value)] = []
 
-    /// Finds the fields and headers that name the connector, the database or the table. Such a value differs in the
-    /// sample records of another connector, database or table, but is the same in all sample records of this table.
+    /// Finds the fields and headers that identify the connector, the database or the table. Such a field or header has
+    /// the same value in all sample records of this table, and a different value in a sample record from another
+    /// connector, database or table.
     init(_ samples: SampleRecords) {
         let (create, others) = (samples.original.create, [samples.withOtherRow.create])
         let locations =
@@ -37,8 +38,8 @@ struct RecordOrigin {
         }
     }
 
-    /// Returns whether a record names this connector, and whether the record names this table. Returns nil if the
-    /// record names a different connector, database or table.
+    /// Returns whether the record's fields or headers identify this connector, and whether they identify this table.
+    /// Returns nil if they identify a different connector, database or table.
     func partsNamed(by record: ConnectRecord) -> (connector: Bool, table: Bool)? {
         var parts = (connector: false, table: false)
         for (part, location, expected) in names {

@@ -55,7 +55,8 @@ struct SampleRecords {
             return record
         }
         let (read, updated) = (try transformWrite(event), try transformWrite(event.updateEvent))
-        // Check the topic before the conversion, which could register a schema for a topic that does not exist.
+        // Check the record's topic before calling the converters, because a converter could otherwise register a schema
+        // for a topic that does not exist.
         func convert(_ record: ConnectRecord) throws(ConnectError) -> ConnectRecord {
             guard record.topic == read.topic else {
                 throw ConnectError(

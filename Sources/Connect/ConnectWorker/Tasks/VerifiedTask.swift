@@ -11,8 +11,8 @@ struct Correction {
     /// For a table without a key, the hash of the row. The task uses the hash to drop this correction if the row has
     /// changed since the repair began.
     ///
-    /// The hash is nil if the table no longer has the row. Deleting a surplus copy of a row is correct both before and
-    /// after a concurrent change.
+    /// The hash is nil if the table no longer has the row. The correction then deletes a surplus row from the topic,
+    /// which is correct whether it happens before or after a concurrent change.
     var rowHash: Int?
 }
 
@@ -40,7 +40,8 @@ final class VerifiedTask: Sendable {
         /// The row corrections that wait for the task to write them.
         var queue: [Correction] = []
         var queuedBytes = 0
-        /// True if the task has written repair records that Kafka has not acknowledged or committed yet.
+        /// True if the task has written repair records that Kafka has not acknowledged yet, or whose transaction is not
+        /// committed yet.
         var isUnconfirmed = false
         var summary = RepairSummary()
     }
@@ -86,8 +87,8 @@ final class VerifiedTask: Sendable {
         }
     }
 
-    /// The summary of the running repair. The value is nil until Kafka has acknowledged or committed all queued repair
-    /// records.
+    /// The summary of the running repair. The value is nil until the task has written all queued repair records, and
+    /// Kafka has acknowledged these records or committed their transaction.
     var repairSummary: RepairSummary? {
         repair.withLock {
             $0.flatMap { $0.queue.isEmpty && !$0.isUnconfirmed ? $0.summary : nil }
@@ -141,7 +142,8 @@ final class VerifiedTask: Sendable {
         }
     }
 
-    /// Records that Kafka has acknowledged or committed all records that the task has written so far.
+    /// Notes that Kafka has acknowledged all records that the task has written so far, or has committed their
+    /// transaction.
     func confirmRecords() { repair.withLock { $0?.isUnconfirmed = false } }
 }
 
@@ -173,7 +175,8 @@ final class VerifiedTasks: Sendable {
 
 extension TableChecks {
     /// Records that every captured table may have lost a change event. The worker calls this method after it has
-    /// skipped a record because of `errors.tolerance`, and does not know that record's table.
+    /// skipped a record because of `errors.tolerance`. All tables are affected, because the table of the skipped record
+    /// is unknown.
     func recordSkippedRecord() {
         recordLostEvents(
             in: nil, because: "The task has skipped a record because of errors.tolerance",

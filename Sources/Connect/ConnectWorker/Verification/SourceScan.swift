@@ -13,7 +13,8 @@ internal import Records
 final class SourceScan {
     /// A topic whose tables have been read.
     private struct ScannedTopic {
-        /// The number under which `TableComparison` compares this topic with its tables.
+        /// The ID of the group in `TableComparison` that consists of this topic and the tables that are written to the
+        /// topic.
         let group: Int
         /// The record layout of each table that is written to the topic. Either all these tables have a key, or no
         /// table has a key.
@@ -27,8 +28,8 @@ final class SourceScan {
     struct RepairScope {
         /// The keys that differ, or that changed during the table scan and could not be judged.
         var keys = KeyFilter()
-        /// By topic, the indexes of encoded records from the preceding comparison. The repair skips the keys that an
-        /// index has found equal, without decoding these keys.
+        /// The indexes of encoded records that the preceding comparison has built, keyed by topic. If an index shows
+        /// that a key's record equals its table row, the repair skips that key without decoding the record.
         var indexes: [String: EncodedRowIndex] = [:]
     }
 
@@ -88,8 +89,9 @@ final class SourceScan {
                     group, because: "\(error)".masking(session.services.secrets))
             }
         }
-        // A table that is created after this query cannot cause a false difference. Its records follow the end offsets
-        // that were recorded before the scan, so they count as concurrent changes.
+        // `mayMergeTables` lists the tables. A table that is created after that listing cannot cause a false
+        // difference. Its records come after the end offsets that were recorded before the scan, so they count as
+        // concurrent changes.
         guard try !router.mayMergeTables() else { return }
         for (name, topic) in topics { topics[name]?.hasOneTable = topic.layouts.count == 1 }
     }
@@ -157,10 +159,11 @@ final class SourceScan {
         var samples: [Sample] = []
         for table in tables {
             try session.reportProgress("listing the tables")
-            // The table may be readable by now, but a comparison with the wrong topic would give a wrong result.
+            // Fail if the table's topic could not be determined earlier, even though the table may be readable now.
+            // Otherwise the table could be compared with the wrong topic.
             if let failure = table.routingFailure { throw failure }
-            // Read the sample event only after the topics' end offsets were recorded, because a repair copies the
-            // sample's metadata into its delete events.
+            // The sample event must be read after the topics' end offsets were recorded, because a repair copies the
+            // metadata of the sample event into the delete events that it writes.
             let event = try reader.sampleEvent(of: table.name)
             do throws(ConnectError) {
                 let layout = try RecordLayout(
@@ -215,11 +218,13 @@ final class SourceScan {
             guard repair?.keys.mayContain(row.key) != false else { return }
             let payload = repair == nil ? [] : Correction(record, for: event).payload
             try session.comparison.add(row, to: group, payload: payload)
-            // The earlier row with this key was not added, because the index found it equal. Add this row a second
-            // time, so that the comparison reports the duplicate key. The columns of a duplicate key are not compared.
+            // An earlier row with this key matched its record in the index, and was therefore not added to the
+            // comparison. Add the current row again in its place, so that the comparison reports the duplicate key. The
+            // substitution is harmless, because the columns of a duplicate key are not compared.
             if verdict == .duplicatesMatchedRow { try session.comparison.add(row, to: group) }
         }
-        // The scan converts rows as the task does, so the comparison cannot detect a value that the conversion loses.
+        // The scan converts rows in the same way as the task. A value that the conversion loses is therefore missing on
+        // both sides of the comparison, so report that such values were not compared.
         if let cause = reader.missingValuesCause(in: table.name) {
             declare(.skippedValues(cause), in: group)
         }
@@ -239,7 +244,8 @@ final class SourceScan {
         nextProbe = session.services.uptime + Self.lockProbeInterval
     }
 
-    /// Returns the record that the task would write for an event, or nil if a repair does not compare the event's key.
+    /// Returns the record that the task would write for an event. Returns nil if this scan is part of a repair and the
+    /// event's key needs no repair.
     private func expectedRecord(for event: ConnectRecord, in topic: String)
         throws(ConnectError) -> ProducerRecord?
     {
@@ -323,8 +329,9 @@ final class SourceScan {
         let owner = owner(of: decoded)
         let layout = owner ?? topic.layouts[0]
         guard let effects = layout.effects(of: decoded, isPlaceholder: reader.isPlaceholder) else {
-            // Skip the events from before the table had a key, because a consumer that applies events by key cannot use
-            // them. Such a row counts as missing until a repair or a change writes the row with its key.
+            // Skip the events that were written before the table had a key, because a consumer that applies events by
+            // key cannot use them. The row of such an event counts as missing from the topic until a repair or a later
+            // change writes the row with its key.
             let isOwnOrEmpty = owner != nil || decoded.value.value.isNull
             if !layout.isKeyless, decoded.key.value.isNull, isOwnOrEmpty { return }
             throw ConnectError(
@@ -338,8 +345,8 @@ final class SourceScan {
         for effect in effects {
             if owner == nil, layout.isKeyless { return declare(.foreignRecord, in: topic.group) }
             if let key = effect.key, repair?.keys.mayContain(key) == false { continue }
-            // Check the producer only for records that write a row. A delete record removes the consumer's row no
-            // matter which producer wrote the record.
+            // Only for a record that writes a row does it matter whether this connector produced the record. A delete
+            // record removes the row from a consumer's copy of the table, whichever producer wrote it.
             if case .write = effect, !isOwn {
                 origin.mayBeForeign = true
                 if layout.isKeyless { declare(.unknownWriter, in: topic.group) }

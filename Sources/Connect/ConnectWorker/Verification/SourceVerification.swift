@@ -61,10 +61,11 @@ final class SourceVerification {
         }
     }
 
-    /// Repairs the topics that do not match their tables, and updates `results`. Returns true if concurrent changes
-    /// have prevented the repair from judging or correcting some keys.
+    /// Repairs the topics that do not match their tables, and updates `results`. Returns true if the repair could not
+    /// compare or correct some keys because their rows changed concurrently.
     ///
-    /// - Parameter scope: The keys that differ, and the keys that the comparison could not judge.
+    /// - Parameter scope: The keys that differ, and the keys whose comparison was inconclusive because of concurrent
+    ///   changes.
     private func repair(
         _ tables: [RoutedTable], scope: SourceScan.RepairScope,
         results: inout [TableComparisonResult],
@@ -133,8 +134,8 @@ final class SourceVerification {
         try reader.markLogPosition()
         var scope = SourceScan.RepairScope(indexes: scan.indexes)
         if session.task == nil {
-            // A connector that is not running cannot catch up with the database. Compare at once, and skip the wait for
-            // the connector if no row differs.
+            // If the connector is not running, waiting for it to catch up with the database may never succeed. Compare
+            // the tables with their topics first, and skip the wait if no row differs.
             try scan.readNewRecords()
             let results = try session.compareTablesWithTopics()
             guard results.contains(where: \.hasFindings) else { return (results, scope) }
@@ -193,8 +194,9 @@ final class SourceVerification {
         return result.hasFindings ? Self.undecided : .equal
     }
 
-    /// Returns true if a comparison has not counted some records, because a table with an unknown topic might have
-    /// written these records. Such a check must be repeated, because the failure is often caused by concurrent DDL.
+    /// Returns true if a comparison has ignored some records because they might come from another table, whose topic
+    /// could not be determined. The comparison must then be repeated, because the failure to determine a topic is often
+    /// caused by concurrent DDL.
     private func dependsOnFailedRouting(_ result: TableComparisonResult) -> Bool {
         router.isProvisional && result.skipCause == InconclusiveCause.foreignRecord.reason
     }

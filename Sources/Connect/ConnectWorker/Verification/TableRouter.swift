@@ -25,11 +25,13 @@ final class TableRouter {
         (self.session, self.reader) = (session, reader)
     }
 
-    /// True if only a failed query has prevented the proof that no tables share a topic. A later verification may then
-    /// be able to attribute the records that do not name their table.
+    /// True if the transforms have rerouted no table so far, but a failed query has left the topic of some table
+    /// unknown. A later verification may then prove that no tables share a topic, and can then attribute the records
+    /// that do not contain their table's name.
     var isProvisional: Bool { hasUnroutedTable && !hasReroutedTable }
 
-    /// Returns the selected tables, and all other tables that share a topic with a selected table.
+    /// Returns the tables that the verification's options select, and all other tables that share a topic with a
+    /// selected table.
     func selectedTables() throws -> [RoutedTable] {
         let (tables, options) = (try reader.tables(), session.options)
         let names = Set(tables.map(\.name))
@@ -58,8 +60,8 @@ final class TableRouter {
         return try hasReroutedTable || hasUnroutedTable || reader.mayHideTables()
     }
 
-    /// Returns a table with the topic to which the transforms route its events. If the table cannot be read, this
-    /// method returns the table's default topic, and the table scan reports the error later.
+    /// Determines the topic to which the transforms route a table's events. If the table cannot be read, the result has
+    /// the table's default topic and the error, which the table scan reports later.
     private func route(_ table: CapturedTableDescription) throws -> RoutedTable {
         guard !session.pipeline.steps.isEmpty else {
             return RoutedTable(description: table, topic: table.topic)

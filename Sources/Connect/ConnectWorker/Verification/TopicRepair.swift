@@ -37,7 +37,8 @@ struct TopicRepair {
         defer { task.endRepair() }
         let scan = SourceScan(session, reader: reader, router: router, repairing: scope)
         try scan.readTables(tables)
-        // Write the scanned rows only after the task has delivered all changes that the scan has seen.
+        // Before the repair writes the scanned rows to the topics, wait until the task has delivered the events of all
+        // changes that the table scan has seen.
         try session.waitUntilStreamed(by: reader)
         try scan.readNewRecords()
         var outcome = Outcome()
@@ -129,7 +130,8 @@ struct TopicRepair {
         return try layout.deletion(after: decoded).map { record in
             var encoded = try session.encode(
                 ConnectRecord(topic: record.topic, value: record.value))
-            // Keep the key's bytes and partition, so that compaction removes the earlier records.
+            // Reuse the key bytes and the partition of the key's latest record, so that compaction removes the earlier
+            // records of that key.
             (encoded.key, encoded.partition) = (last.key, last.partition)
             encoded.headers = record.headers.map(RecordHeader.init(encoded:))
             guard layout.deletes(key, try session.decode(encoded)) else { throw unconstructible }
@@ -146,8 +148,8 @@ extension RecordHeader {
     }
 }
 
-/// The serialization of a `Correction` that has one record. `TableComparison` stores these bytes with each row and
-/// record, so that a repair can write or delete the row later.
+/// The serialization of a `Correction` that has one record. `TableComparison` stores the serialized correction with
+/// each table row and each topic record, so that a repair can write or delete the row later.
 extension Correction {
     /// Creates the correction that writes `record`, which is the encoded form of the snapshot event `event`.
     init(_ record: ProducerRecord, for event: ConnectRecord) {

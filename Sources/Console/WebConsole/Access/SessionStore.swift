@@ -215,8 +215,9 @@ actor SessionStore {
         verifier = nil
     }
 
-    /// Refreshes a session's tokens until the session ends. Ends the session when the provider rejects a refresh, and
-    /// when the access token has expired because the provider is unavailable or has issued no refresh token.
+    /// Refreshes a session's tokens until the session ends. This method ends the session if the provider rejects a
+    /// refresh, or if the access token expires. The token expires if the provider is unavailable or has issued no
+    /// refresh token.
     private func refreshTokens(_ grant: OpenIDGrant, ofSession id: String, principal: String) async
     {
         var cause = "The access token has expired."

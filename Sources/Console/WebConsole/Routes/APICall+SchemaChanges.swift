@@ -75,7 +75,8 @@ extension APICall {
         return (subject, definition)
     }
 
-    /// Requires a permission on the subject's topic, or the Alter permission on the cluster.
+    /// Throws unless the user has the permission `operation` on the topic that the schema subject belongs to, or has
+    /// the Alter permission on the cluster.
     private func requirePermission(
         _ operation: AclOperation, named permission: String, on subject: String
     ) async throws {

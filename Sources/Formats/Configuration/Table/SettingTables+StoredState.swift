@@ -6,18 +6,20 @@
 extension SettingTables {
     /// Returns true if the config `name` holds state that Martlet stores, rather than a user's setting.
     public static func isStoredState(_ name: String) -> Bool {
-        // The list of deleted tiered topics continues in configs with a numeric suffix.
+        // Match by prefix too, because a long list of deleted tiered topics is split across several configs, whose
+        // names have a numeric suffix.
         storedStateNames.contains(name) || name.hasPrefix(deletedTieredTopicsName)
     }
 
     private static let deletedTieredTopicsName = "remote.log.storage.deleted.topics"
 
-    /// `restore.plan` needs no definition, because only the metadata that a restore writes contains that config.
+    /// The names of the configs that hold Martlet's own state. `restore.plan` has no `Setting` definition for
+    /// validation, because only `martlet restore` writes that config, directly into the metadata.
     private static let storedStateNames = Set(
         (clusterState + topicState).map(\.name) + [RestoreSettings.planName])
 
-    /// The definitions with which the controller validates changes of the cluster's state. Only the dynamic
-    /// cluster-wide values count.
+    /// The definitions of the cluster-wide configs that hold Martlet's own state. The controller validates changes of
+    /// these configs against the definitions. Only a dynamic cluster-wide value of such a config has an effect.
     @_optimize(none) static var clusterState: [Setting] {
         [
             .list(

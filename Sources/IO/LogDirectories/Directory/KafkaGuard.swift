@@ -47,8 +47,8 @@ public struct KafkaGuard: Sendable {
             defer { file.close() }
             try file.write([SharedBytes(utf8: Self.explanation)], at: 0)
         } catch {
-            // The empty guard directory already blocks Kafka, so a disk that is too full for the file need not stop the
-            // node.
+            // Ignore a full disk. The guard directory keeps Kafka from starting even without the explanatory file, so
+            // the node can continue.
             guard error.kind == .noSpace else { throw error }
         }
     }

@@ -10,13 +10,15 @@ public struct LogCheckpointState: Hashable, Sendable {
     public var logStartOffset: Offset
     /// The offset up to which the log was compacted.
     public var cleanedUpTo: Offset
-    /// The offset up to which the log is known to have been durable, for example according to the journal. The value
-    /// excludes what the checkpoint files and the log's manifest file record.
+    /// The offset up to which the log is known to have been durable, for example according to the journal. This value
+    /// does not take the checkpoint files or the log's manifest file into account.
     public var durableEnd = Offset.zero
-    /// The end offset of the log's records that the journal may have lost, or that replay could not write to the log.
-    /// The value is zero if that offset is unknown, and nil if there are no such records.
+    /// The end offset of the records that this log may lack because the journal has lost them, or because the journal
+    /// replay could not write them to the log. The value is zero if that offset is unknown, and nil if there are no
+    /// such records.
     public var lostEnd: Offset?
-    /// The log directories whose journals this startup has replayed, or nil if the log is not opened at startup.
+    /// The log directories whose journals were replayed during this startup. The value is nil if the log is opened
+    /// after startup.
     public var replayedJournals: Set<DirectoryID>?
     /// True if the previous process in the log directory wrote a manifest file for each of its logs.
     public var expectsManifest = false

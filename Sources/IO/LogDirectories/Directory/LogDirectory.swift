@@ -156,9 +156,9 @@ public final class LogDirectory: Sendable {
             }.sorted()
         }
 
-        /// Returns true if the log has never been synced, so that it may lack its topic ID. The first sync makes the
-        /// topic ID durable. If the recovery point shows that a sync has happened, a missing topic ID therefore means
-        /// file corruption.
+        /// Returns true if the log has never been synced, according to its recovery point. The first sync makes the
+        /// topic ID durable, so a missing topic ID is normal for such a log. For any other log, a missing topic ID
+        /// means file corruption.
         public func wasNeverSynced(_ partition: TopicPartition) -> Bool {
             !areRecoveryPointsLost && recoveryPoints[partition, default: .zero] == .zero
         }
@@ -171,8 +171,9 @@ public final class LogDirectory: Sendable {
                 recoveryPoint: recoveryPoints[partition] ?? .zero,
                 logStartOffset: logStarts[partition] ?? .zero,
                 cleanedUpTo: cleanerOffsets[partition] ?? .zero)
-            // A checkpoint file without Martlet's checksum shows that Kafka has run. An empty high watermark checkpoint
-            // is the exception: it also lacks the checksum, but proves nothing.
+            // A checkpoint file without Martlet's checksum shows that Apache Kafka has used this directory. The
+            // exception is an empty high watermark checkpoint, whose missing checksum does not prove that Kafka has
+            // run.
             let wasUsedByKafka =
                 wasWrittenByKafka || areHighWatermarksFromKafka && !highWatermarks.isEmpty
             checkpointState.expectsManifest = wasUsedByMartlet && !wasUsedByKafka

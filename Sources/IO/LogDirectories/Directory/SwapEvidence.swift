@@ -1,16 +1,17 @@
 public import Model
 
-/// The state of interrupted swaps, in which a future log replaces a partition's current log (docs/design/storage.md).
-/// The state is derived from the names in the node's readable log directories. A broker's startup and the offline
-/// hand-over to Apache Kafka both use this type.
+/// The state of interrupted swaps. In a *swap*, a future log replaces a partition's current log
+/// (docs/design/storage.md). The state is derived from the subdirectory names in the node's readable log directories. A
+/// broker's startup and the offline hand-over to Apache Kafka both use this type.
 ///
-/// A swap gives the old log the `-delete` suffix and the unique ID of the future log, and then renames the future log.
-/// Such an old log therefore proves that the future log is complete.
+/// A swap first renames the old log, so that its name has the unique ID of the future log and the `-delete` suffix. The
+/// swap then renames the future log. A deleted log with the unique ID of a future log therefore proves that the future
+/// log is complete.
 public struct SwapEvidence {
     private let deletedLogs: Set<Substring>
     private let deletedPartitions: Set<Substring>
     private let currentPartitions: Set<Substring>
-    /// The current logs, by the prefix that the name of a deleted log of the same partition has.
+    /// The current logs, keyed by `<topic>-<n>` as it appears at the start of a deleted log's directory name.
     private let currentLogs: [Substring: [(partition: TopicPartition, path: String)]]
 
     public init(in contents: some Collection<LogDirectory.Contents>) {
@@ -31,19 +32,20 @@ public struct SwapEvidence {
             .sorted { $0.path < $1.path }
     }
 
-    /// Returns true if the future log at `path` is complete. The proof is a deleted log with the same unique ID.
+    /// Returns true if the future log at `path` is complete. A future log is known to be complete if the log that it
+    /// replaces has already been renamed to a `-delete` name with the future log's unique ID.
     public func isComplete(futureLogAt path: String) -> Bool {
         deletedLogs.contains(Self.nameWithoutSuffix(path))
     }
 
-    /// Returns true if the partition of the future log at `path` has a deleted log.
+    /// Returns true if a log with the `-delete` suffix exists for the same partition as the future log at `path`.
     public func hasDeletedLog(forLogAt path: String) -> Bool {
         deletedPartitions.contains(Self.partitionName(Self.nameWithoutSuffix(path)))
     }
 
-    /// Returns the paths in `deleted` whose files can be removed. While a log directory is unreadable, a log that a
-    /// swap has replaced is kept unless its partition has a current log, because its replacement may be on the failed
-    /// disk.
+    /// Returns the paths in `deleted` whose files can be removed. While any log directory is unreadable, a deleted log
+    /// is kept unless its partition has a current log. A future log may have replaced the deleted log, and that
+    /// replacement may be on the failed disk.
     public func removable(_ deleted: [String], areAllDirectoriesReadable: Bool) -> [String] {
         guard !areAllDirectoriesReadable else { return deleted }
         return deleted.filter {
@@ -71,15 +73,16 @@ extension LogDirectory.Contents {
         of name: TopicPartition, from path: String, to target: String, among all: [Self]
     ) {
         logs.append((name, target))
-        // The promoted log takes over the partition's checkpoint entries from its previous log directory.
+        // The future log is now the current log, so it inherits the partition's checkpoint entries from the log
+        // directory of the log that it has replaced.
         func row(_ rows: KeyPath<Self, [TopicPartition: Offset]>) -> Offset? {
             all.compactMap { $0[keyPath: rows][name] }.max()
         }
         recoveryPoints[name] = row(\.recoveryPoints)
         logStarts[name] = row(\.logStarts)
         highWatermarks[name] = row(\.highWatermarks)
-        // Drop the cleaner offset. The promoted log may be a copy of the leader's log, and can then have uncompacted
-        // records below that offset.
+        // Drop the cleaner offset. The former future log may have been copied from the leader's log, and can then have
+        // uncompacted records below that offset.
         cleanerOffsets[name] = nil
         futures.removeAll { $0.path == path }
     }

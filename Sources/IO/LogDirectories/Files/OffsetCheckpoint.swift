@@ -34,8 +34,9 @@ public struct OffsetCheckpoint: Sendable {
         return contents
     }
 
-    /// Reads the entry of the metadata log, which `read` omits. A controller adds this entry to the high watermark
-    /// checkpoint of each log directory (docs/design/quorum.md). Apache Kafka ignores the entry.
+    /// Returns the offset that this checkpoint file stores for the metadata log. The method `read` omits this entry. A
+    /// controller adds the entry to the high watermark checkpoint of each log directory (docs/design/quorum.md). Apache
+    /// Kafka ignores the entry.
     public func metadataOffset() throws(LogError) -> Offset? { try allEntries().offsets[.metadata] }
 
     private func allEntries() throws(LogError) -> (
@@ -70,7 +71,8 @@ public struct OffsetCheckpoint: Sendable {
             if try stored.read(at: 0, count: bytes.count + 1) == bytes {
                 do throws(FileError) {
                     try stored.sync()
-                    // A killed process may have renamed the file without syncing the directory.
+                    // Sync the directory too. An earlier process may have been killed after it renamed the file into
+                    // place, but before it synced the directory.
                     return try fileSystem.syncDirectory(file.directory)
                 } catch {
                     throw error.asSyncFailure

@@ -13,7 +13,8 @@ package enum ProtectedBlock {
     /// The maximum size of a payload in bytes.
     package static let payloadBytesMax = sectorBytes - headerBytes
 
-    /// Encodes both copies. `sequence` must be higher than the sequence number of the block that they overwrite.
+    /// Encodes a block that holds two copies of `payload`. `sequence` must be higher than the sequence number of the
+    /// block that the new block overwrites.
     package static func encode(_ payload: SharedBytes, sequence: UInt64) -> SharedBytes {
         precondition(payload.count <= payloadBytesMax, "the payload must fit into one sector")
         var writer = ByteWriter(capacity: sectorBytes)
@@ -26,8 +27,9 @@ package enum ProtectedBlock {
         return SharedBytes(joining: [copy, copy])
     }
 
-    /// Returns the newest valid copy in `bytes`, with its padding, or nil if no copy is valid. `isIntact` is false if
-    /// the other copy is invalid or older, so that the block should be written again.
+    /// Decodes a block that holds two copies of a payload. Returns the payload of the newest valid copy, including its
+    /// padding, or nil if neither copy is valid. `isIntact` is false if the other copy is invalid or older. The caller
+    /// should then write the block again.
     package static func decode(
         _ bytes: SharedBytes
     ) -> (payload: SharedBytes, sequence: UInt64, isIntact: Bool)? {

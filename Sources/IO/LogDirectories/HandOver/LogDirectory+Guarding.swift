@@ -9,11 +9,12 @@ extension LogDirectory {
         return try JournalFile.status(in: path, on: fileSystem) != .hasLiveEntries
     }
 
-    /// Durably creates the `KafkaGuard` subdirectory. Call this method before the first change to a log, and while the
-    /// clean shutdown marker still exists.
+    /// Durably creates the `KafkaGuard` subdirectory, which keeps Apache Kafka from starting. Call this method before
+    /// the first change to a log, and while the clean shutdown marker still exists.
     ///
-    /// Once the guard exists, startup treats a missing or corrupt journal as a possible loss of records. This method
-    /// therefore first replaces such a journal with an empty journal if the previous process needed no replay.
+    /// Once the guard exists, startup treats a missing or corrupt journal as a possible loss of records. No records can
+    /// be lost if the previous process has stopped cleanly or has run without a journal. In that case, this method
+    /// first replaces a missing or corrupt journal with an empty journal.
     ///
     /// - Parameter salt: A random value for the header of a new journal.
     public func createGuard(salt: @autoclosure () -> UInt32) throws(LogError) {

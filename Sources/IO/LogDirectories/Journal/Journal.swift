@@ -26,7 +26,7 @@ public final class Journal: Sendable {
         let write: JournalState.Write
         let header: JournalHeader
         let headerBlock: SharedBytes?
-        /// A list that contains only the journal's file.
+        /// The journal's file, as the one-element list that the flusher's `sync` method takes.
         let files: [any File]
     }
 
@@ -43,9 +43,11 @@ public final class Journal: Sendable {
     private struct Protected {
         var state: JournalState?
         var file: JournalFile?
-        /// The journal's file as the argument for the flusher, so that a sync allocates no list.
+        /// The journal's file, as the one-element list that the flusher takes. The list is stored so that a sync needs
+        /// no allocation.
         var filesToSync: [any File] = []
-        /// Takes the log directory offline. The journal accepts commits only while this handler is set.
+        /// The handler that takes the log directory offline after an I/O error. The journal accepts entries only while
+        /// this handler is set.
         var onFailure: (@Sendable (FileError) -> Void)?
         /// The callers of `submit` whose entries are not durable yet, oldest first.
         var commits: [Waiter] = []
@@ -124,8 +126,8 @@ public final class Journal: Sendable {
     /// `submit`.
     public func retainGroups() -> Int? { protected.withLock { $0.state?.retainGroups() } }
 
-    /// Lets the journal discard its groups of entries below `position`, or all groups if `position` is nil. Call this
-    /// on `loop`.
+    /// Lets the journal discard the entries before the journal position `position`, or all entries if `position` is
+    /// nil. Call this method on `loop`.
     public func releaseGroups(below position: Int?, on loop: any EventLoop) {
         apply(on: loop) { $0.releaseGroups(below: position, now: loop.clock) }
     }
@@ -157,10 +159,10 @@ public final class Journal: Sendable {
 
     // MARK: Commits
 
-    /// Submits encoded entries. Call this on `loop`.
+    /// Submits encoded entries for writing to the journal. Call this method on `loop`.
     ///
-    /// - Parameter completion: Runs later on `loop`. If its argument is false, the entries are not durable, and their
-    ///   logs must sync their segments.
+    /// - Parameter completion: Runs later on `loop`. If its argument is false, the entries are not durable, and the
+    ///   partition logs that submitted the entries must sync their own segments instead.
     /// - Returns: False if the journal is full. The completion then does not run.
     public func submit(
         _ entries: SharedBytes, on loop: any EventLoop, completion: @escaping Completion
@@ -218,8 +220,8 @@ public final class Journal: Sendable {
         // previous sync.
         if let write = work.write { perform(write, on: loop) }
         for waiter in work.durableCommits {
-            // Calling the completion directly cannot re-enter a caller of `submit`, because entries are reported as
-            // durable only from the flusher's callback.
+            // A direct call of the completion is safe here. This code runs only from the flusher's callback, so the
+            // completion never runs inside a call of `submit`.
             if waiter.loop === loop { waiter.completion(true) } else { post(true, to: waiter) }
         }
         post(false, to: work.failed)
@@ -258,8 +260,8 @@ public final class Journal: Sendable {
         }
     }
 
-    /// Performs the parts of a journal write without syncing them: the header, the extension of the file, and the group
-    /// of entries. Returns the error of the first part that fails. Blocks on disk I/O.
+    /// Writes the new header, the blocks that extend the file, and the group of entries, as far as `prepared` has these
+    /// parts. Does not sync the file. Returns the error of the first write that fails. Blocks on disk I/O.
     private func write(_ prepared: PreparedWrite) -> FileError? {
         let (write, header, file) = (prepared.write, prepared.header, prepared.files[0])
         do throws(FileError) {

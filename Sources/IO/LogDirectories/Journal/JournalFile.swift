@@ -8,12 +8,12 @@ public import Ports
 /// block on disk I/O.
 public struct JournalFile: Sendable {
     public static let name = LogDirectory.journalFileName
-    /// The suffix on the first line of the broker's registration file that records that the directory has a journal.
+    /// The suffix that a broker appends to the first line of its registration file if the log directory has a journal.
     public static let registrationSuffix = " journal"
     private static let version: UInt8 = 0
 
     let file: any File
-    /// The header in the file, or nil if both of its copies are invalid.
+    /// The journal's header. The file stores the header twice, and the value is nil if both copies are invalid.
     private(set) var header: JournalHeader?
     private var sequence: UInt64 = 0
 
@@ -48,8 +48,9 @@ public struct JournalFile: Sendable {
         ProtectedBlock.decode(bytes).flatMap { JournalHeader(decoding: $0.payload.suffix(from: 1)) }
     }
 
-    /// Returns whether the previous process used a journal, according to the registration file of `directory`. Returns
-    /// nil if that file is missing or has no broker epoch.
+    /// Returns whether the previous broker process used a journal in `directory`. The broker records this fact after
+    /// its broker epoch in the directory's registration file. Returns nil if that file is missing or has no broker
+    /// epoch.
     static func wasUsed(in directory: String, on fileSystem: any FileSystem) throws(LogError)
         -> Bool?
     {
@@ -98,7 +99,8 @@ public struct JournalFile: Sendable {
         return try onDisk { () throws(FileError) in try fileSystem.modificationTime(path) }
     }
 
-    /// Empties a journal that is not open, or creates an empty journal. The entries must have been replayed and synced.
+    /// Empties a journal that is not open, or creates an empty journal. The caller must have replayed the journal's
+    /// entries and synced the segments.
     public static func releaseAllGroups(
         in directory: String, salt: UInt32, on fileSystem: any FileSystem
     ) throws(LogError) {
@@ -107,8 +109,8 @@ public struct JournalFile: Sendable {
         try onDisk { () throws(FileError) in try file.reset(to: empty, on: fileSystem) }
     }
 
-    /// Calls `body` with the entries of each journal group that has not been released, oldest first. Returns true if
-    /// the journal is damaged.
+    /// Calls `body` for each group of entries that the journal has not released yet, oldest first. A group holds the
+    /// entries of one sync. Returns true if the journal is damaged.
     func forEachGroup(_ body: ([JournalEntry]) throws(LogError) -> Void) throws(LogError) -> Bool {
         guard let header else { return false }
         return try forEachGroup(under: header, body)
@@ -127,9 +129,9 @@ public struct JournalFile: Sendable {
         return scanner.isDamaged
     }
 
-    /// Returns the header `empty`, changed so that it reuses the already initialized part of this file's ring buffer.
-    /// The file then need not grow again, and the new salt invalidates the old entries. Returns `empty` unchanged if
-    /// the journal is damaged, or if its capacity or its format has changed.
+    /// Returns a header for an empty journal that reuses the already initialized part of this file's ring buffer, so
+    /// that the file need not grow again. The result is based on the header `empty`, whose new salt invalidates the old
+    /// entries. Returns `empty` unchanged if the journal is damaged, or if its capacity or its format has changed.
     func keepingRing(in empty: JournalHeader) throws(LogError) -> JournalHeader {
         guard let header, header.capacity == empty.capacity, header.salt != empty.salt,
             header.initializedBytes > 0,
@@ -138,14 +140,14 @@ public struct JournalFile: Sendable {
         else { return empty }
         var kept = empty
         kept.initializedBytes = header.initializedBytes
-        // Scan the ring as the next startup would with the new header, which starts at another position. Reuse the ring
-        // only if that scan finds neither damage nor entries.
+        // The new header has a different start position, so scan the ring buffer with that header, as the next startup
+        // would. Reuse the ring buffer only if the scan finds neither damage nor entries.
         var hasGroups = false
         return try forEachGroup(under: kept) { _ in hasGroups = true } || hasGroups ? empty : kept
     }
 
-    /// Durably writes the header of an empty journal, and cuts the file after the initialized part of the ring. The
-    /// caller must have replayed the journal's entries and synced the segments.
+    /// Durably writes the header of an empty journal, and truncates the file after the initialized part of the ring
+    /// buffer. The caller must have replayed the journal's entries and synced the segments.
     mutating func reset(to empty: JournalHeader, on fileSystem: any FileSystem) throws(FileError) {
         // Write the header first, because the journal counts as damaged if the file is shorter than the size in its
         // header.
@@ -153,7 +155,8 @@ public struct JournalFile: Sendable {
         try sync()
         let size = Int64(JournalHeader.blockSize + empty.initializedBytes)
         if try file.size() > size {
-            // A corrupt sector must not remain in the ring, because a later startup would report it again.
+            // Remove the rest of the old ring buffer. It may contain a corrupt sector, which a later startup would
+            // report again.
             try file.truncate(to: size)
             try sync()
         }
@@ -168,7 +171,8 @@ public struct JournalFile: Sendable {
         do throws(FileError) { try file.sync() } catch { throw error.asSyncFailure }
     }
 
-    /// Returns the first block of the file with a new header.
+    /// Makes `next` the current header, and returns its encoding, which the caller must write as the file's first
+    /// block.
     mutating func nextHeaderBlock(_ next: JournalHeader) -> SharedBytes {
         (header, sequence) = (next, sequence &+ 1)
         let payload = SharedBytes(joining: [[Self.version], next.encoded])

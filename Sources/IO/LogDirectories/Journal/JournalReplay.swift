@@ -8,32 +8,35 @@ public import Ports
 ///
 /// The caller must sync `unsyncedPaths`, and handle `unmatchedLogs` and `isDamaged`, before it resets the journal.
 public struct JournalReplay: Sendable {
-    /// Returns the manifest values of the log in a directory, or nil if the directory has no valid manifest.
+    /// A function that reads the manifest file of the log at `logPath`, and returns the fields that the replay needs.
+    /// The function returns nil if the log has no valid manifest file.
     public typealias TargetReader = (_ logPath: String) throws(LogError) -> ReplayTarget?
 
     /// The journal entries of one log that the journal replay could not write to that log's segments.
     public struct UnmatchedLog: Sendable {
         public enum Cause: Sendable {
-            /// No log has a valid manifest file with the entries' log ID. This is normal after Kafka has run, or after
-            /// a deletion.
+            /// No log has a valid manifest file with the log ID that the journal entries contain. This is normal after
+            /// Apache Kafka has used the directory, or after the log was deleted.
             case noManifest
-            /// The log predates a truncation that preceded the entries, or has other batches at the entries' positions.
+            /// The log conflicts with the entries. Either the log was replaced by an older copy that lacks a truncation
+            /// made before the entries were written, or the log has different batches at the entries' positions.
             case conflict
         }
 
-        /// The log's identity, with the highest generation (truncation count) among its entries.
+        /// The identity of the log. Its generation, which counts the log's truncations, is the highest generation in
+        /// the unwritten entries.
         public internal(set) var source: JournalEntry.Source
         public internal(set) var offsets: Range<Offset>
         public let cause: Cause
     }
 
-    /// The default number of bytes of entries that replay collects before it writes them, so that it writes to each
-    /// segment only a few times.
+    /// The default size in bytes of the journal entries that the replay buffers before it writes them to the segments.
+    /// Buffering lets the replay write to each segment only a few times.
     public static let defaultWindowBytes = 16 << 20
 
     public let directory: String
     private let fileSystem: any FileSystem
-    /// True if the journal has lost entries, so that every log of the directory may lack acknowledged records.
+    /// True if the journal has lost entries. Any log of the directory may then lack acknowledged records.
     public private(set) var isDamaged = false
     /// True if the journal's file or its header is missing.
     public private(set) var isMissing = false

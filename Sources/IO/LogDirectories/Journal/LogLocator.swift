@@ -15,8 +15,8 @@ struct LogLocator {
     private let fileSystem: any FileSystem
     /// The log directories in the order in which they are searched.
     private let directories: [String]
-    /// All logs of the node that have a valid manifest, by log ID. The value is nil until an entry's log is not found
-    /// under its partition's name.
+    /// All logs of the node that have a valid manifest file, by log ID. The locator builds this map only when the
+    /// directory with a partition's name does not hold the log of a journal entry. Until then, the value is nil.
     private var allLogs: [UUID: (path: String, target: ReplayTarget)]?
 
     init(in directory: String, among others: [String], on fileSystem: any FileSystem) {
@@ -61,7 +61,8 @@ struct LogLocator {
         return logs
     }
 
-    /// Returns false for a directory such as `lost+found`, which the broker may not be permitted to read.
+    /// Returns true if `name` is the directory name of a partition log. The locator skips other directories, such as
+    /// `lost+found`, because the broker may not be permitted to read them.
     private static func mayBeLog(_ name: String) -> Bool {
         switch LogDirectoryName(name) {
         case .log, .deleted, .stray, .future: true

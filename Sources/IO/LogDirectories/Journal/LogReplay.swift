@@ -7,12 +7,13 @@ internal import Records
 /// The replay of the journal entries of one log.
 struct LogReplay {
     let location: LogLocator.Location
-    /// The entries that wait to be written. Bytes that the log had already synced are removed from these entries.
+    /// The journal entries that wait to be written to the log's segments. The entries no longer contain the bytes that
+    /// the log had already synced.
     private var pending: [JournalEntry] = []
-    /// The offset after the last written batch.
+    /// The offset after the last batch that the replay has written to the log.
     private(set) var end: Offset?
     private(set) var writtenSegments: [String] = []
-    /// The log's partition, if a segment lacked batches of the journal.
+    /// The log's partition if the replay has found batches in the journal that a segment lacked, and otherwise nil.
     private(set) var restoredPartition: TopicPartition?
     private(set) var unmatched: JournalReplay.UnmatchedLog?
 
@@ -41,8 +42,9 @@ struct LogReplay {
         }
     }
 
-    /// Records an entry that replay cannot write to its log. Only the entries of the newest generation are kept: each
-    /// truncation of the log starts a new generation and cancels the earlier entries.
+    /// Records a journal entry that the replay cannot write to its log. Each truncation of a log starts a new
+    /// *generation* and invalidates the earlier entries, so this method keeps only the entries of the newest
+    /// generation.
     private mutating func addUnmatched(
         _ entry: JournalEntry, _ cause: JournalReplay.UnmatchedLog.Cause
     ) {
@@ -92,8 +94,9 @@ struct LogReplay {
 
     /// Writes batches to a segment file at `position`.
     ///
-    /// A file that ends before `position` has lost synced bytes, and the write leaves zeros in their place. In that
-    /// case, this method first removes the offset index, so that recovery reads the whole segment and finds the loss.
+    /// If the file ends before `position`, it has lost bytes that were already synced, and the write fills the gap with
+    /// zeros. In that case, this method first removes the segment's offset index, so that recovery reads the whole
+    /// segment and detects the loss.
     private static func write(
         _ batches: SharedBytes, at position: Int64, toSegment path: String,
         on fileSystem: any FileSystem
@@ -124,7 +127,7 @@ struct LogReplay {
             let batch = try RecordBatchView(bytes, at: position)
             return batch.isCRCValid() ? batch : nil
         } catch {
-            // The bytes are torn or missing, which is what replay repairs.
+            // Invalid bytes are not an error here. The batch is torn or missing, and the replay will rewrite it.
             return nil
         }
     }

@@ -1,10 +1,10 @@
 /// The node's assessment of whether the records of a set-aside entry were committed.
 public enum SetAsideImpact: String, Hashable, Sendable, CaseIterable {
-    /// The records' files or their journal were missing at startup, and the replica became the leader. The entry has no
-    /// records, and exists only to report the loss.
+    /// Segment files or the journal were missing at startup, and the replica then became the leader without the missing
+    /// records. The set-aside entry holds no records, and exists only to report the loss.
     case lost
-    /// There is evidence that the records were committed, or an unclean election may have discarded committed records.
-    /// The partition may no longer have these records.
+    /// There is evidence that the records in the set-aside entry were committed, or an unclean leader election may have
+    /// discarded committed records. The partition may no longer have these records.
     case committed
     /// The node cannot prove that the records were uncommitted. This is normal after a leader crashes while it has
     /// unacknowledged writes.

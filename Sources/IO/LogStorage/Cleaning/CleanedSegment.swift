@@ -32,7 +32,7 @@ public struct CleanedSegment: Sendable {
     /// The producer state after the segment's batches, if the segment replaces missing records.
     var producers: ProducerStateTable?
 
-    /// The offsets of the segments that this segment replaces.
+    /// The offset range that the replaced segments cover.
     public var offsets: Range<Offset> { segmentInfo.baseOffset..<segmentInfo.nextOffset }
 
     private static let indexes = SegmentRewriter.kinds.filter { $0 != .log }

@@ -100,6 +100,6 @@ struct CleaningPlan: Sendable {
         return Timestamp(overflow ? .max : time)
     }
 
-    /// The time with which the compaction compares the delete horizons.
+    /// The time that compaction treats as the current time when it checks whether a delete horizon has passed.
     var expiryTime: Timestamp { rules.ignoresDeleteHorizons ? Timestamp(.min) : now }
 }

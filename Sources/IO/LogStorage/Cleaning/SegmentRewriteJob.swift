@@ -110,9 +110,10 @@ public final class SegmentRewriteJob: Sendable {
             do throws(LogError) {
                 if case .ready(let group, _) = try outcome.get() {
                     state.isSwapPrepared = true
-                    // Before the swap, the manifest file must stop listing the old segments as synced. A segment that
-                    // fills in missing records is the exception, because it changes no synced bytes. The manifest then
-                    // stays unchanged, so that a startup after a crash still detects the missing records.
+                    // Before the new segment replaces the old segments, the manifest file must stop listing them as
+                    // synced. A new segment that only fills in missing records is the exception, because it changes no
+                    // synced bytes. The manifest then stays unchanged, so that a startup after a crash still detects
+                    // the missing records.
                     if group.producers == nil { try manifest.beginSwap(of: group.offsets) }
                     try group.prepareSwap(on: fileSystem)
                 }

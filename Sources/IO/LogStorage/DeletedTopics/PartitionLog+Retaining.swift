@@ -4,8 +4,9 @@ public import Replication
 
 /// The methods that retain the log of a deleted topic, and restore that log after an undeletion (decision 0154).
 extension PartitionLog {
-    /// Records the log's offsets in its manifest, gives the directory the `-delete` suffix, and closes the log. The
-    /// unique part of the new name is `deletedTopic`. This method does not sync, so it may run on an event loop.
+    /// Keeps the log of a deleted topic for a later undeletion. Stores the log's offsets in its manifest file, renames
+    /// the directory with the `-delete` suffix, and closes the log. The new name has the topic ID `deletedTopic` as its
+    /// unique ID. This method does not sync, so it may run on an event loop.
     ///
     /// - Returns: The new path and the offsets, or nil if the log has no files.
     public func renameForRetention(
@@ -13,21 +14,22 @@ extension PartitionLog {
     ) throws(LogError) -> (path: String, state: DeletedLogState)? {
         guard isOnDisk else { return nil }
         var state = DeletedLogState(of: self, highWatermark: highWatermark)
-        // A crash may have interrupted an earlier undeletion. The log was then opened without its checkpoint values, so
-        // keep the higher offsets that the earlier deletion has recorded.
+        // If a crash has interrupted an earlier undeletion, the log was opened without its checkpointed offsets, and
+        // its current offsets may be too low. Keep any higher offsets that the earlier deletion has recorded.
         if let earlier = local.manifest.head.retained, earlier.logEndOffset == state.logEndOffset {
             state.logStartOffset = max(state.logStartOffset, earlier.logStartOffset)
             state.cleanedUpTo = max(state.cleanedUpTo, earlier.cleanedUpTo)
             state.highWatermark = max(state.highWatermark, earlier.highWatermark)
         }
-        // The rename must succeed even on a full disk, so that a new topic can use the name. If the offsets cannot be
-        // stored, a restore verifies the whole log.
+        // The rename must succeed even on a full disk, so that a new topic can use the name. Storing the offsets is
+        // therefore optional. Without the stored offsets, an undeletion verifies the whole log.
         local.manifest.edit { [state] in $0.retained = state }
         try local.storeManifestIfPossible(by: .nextCheckpoint)
         return try renameForDeletion(deletedTopic.uuid).map { (path: $0, state: state) }
     }
 
-    /// Removes the offsets that `renameForRetention` has recorded, once the checkpoint files list the restored log.
+    /// Removes the offsets that `renameForRetention` has stored in the log's manifest file. Call this method after an
+    /// undeletion, once the checkpoint files list the log again.
     public func endRetention() throws(LogError) {
         guard isOnDisk else { return }
         local.manifest.edit { $0.retained = nil }
@@ -53,8 +55,8 @@ extension PartitionLog {
             try DeletedLogState.read(in: path, on: fileSystem)
         }
         guard state == nil else { return (id, name, state) }
-        // The recorded offsets are missing, for example after a power failure. Accept the log if its
-        // `partition.metadata` has the topic ID that is in the directory's name.
+        // The manifest file lacks the offsets from the topic's deletion, for example after a power failure. Still treat
+        // the log as retained if its `partition.metadata` has the topic ID that is in the directory's name.
         do throws(LogError) {
             return try PartitionMetadataFile(in: path, on: fileSystem).read() == id
                 ? (id, name, nil) : nil
@@ -122,7 +124,8 @@ extension DeletedLogState {
         (self.highWatermark, logEndOffset, size) = (highWatermark, log.logEndOffset, log.size)
     }
 
-    /// Reads the state of the retained log in `directory`. Returns nil if the log has no such state.
+    /// Reads the offsets that were stored in the manifest file of the log in `directory` when its topic was deleted.
+    /// Returns nil if no offsets are stored.
     public static func read(in directory: String, on fileSystem: any FileSystem) throws(FileError)
         -> DeletedLogState?
     {

@@ -35,13 +35,15 @@ struct ClosedLogs {
         guard log.topicID != nil else {
             log.closeWithoutSync()
             unusableLogs.append((name, path))
-            // The first sync of a log makes its topic ID durable, so a log that was never synced has lost nothing.
+            // The topic ID becomes durable with the log's first sync. A missing topic ID is therefore an obstacle only
+            // if the log has been synced before.
             if !contents.wasNeverSynced(name) { obstacles.append(.missingTopicID(name)) }
             return
         }
         if let obstacle = HandOverObstacle(log) { obstacles.append(obstacle) }
         if handOver.acceptsLoss, !log.health.damagedRanges.isEmpty {
-            // Replace the damaged ranges, because Kafka would truncate the log at a corrupt batch.
+            // Reopen the log and accept the loss of its damaged offset ranges. The corrupt batches must not remain,
+            // because Kafka would truncate the log at the first corrupt batch.
             try log.close()
             try directory.forgetRegistration()
             history.wasCleanShutdown = false
@@ -93,7 +95,8 @@ struct ClosedLogs {
         }
     }
 
-    /// Returns the entry with which a controller detects an outdated metadata log (docs/design/quorum.md).
+    /// Returns the metadata log's offset from the high watermark checkpoint, or nil if the entry is missing or the file
+    /// is corrupt. A controller uses this offset to detect an outdated metadata log (docs/design/quorum.md).
     private func checkpointedMetadataEnd() throws(LogError) -> Offset? {
         do throws(LogError) {
             return try OffsetCheckpoint(

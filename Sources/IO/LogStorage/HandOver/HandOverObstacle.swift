@@ -5,9 +5,10 @@ public import Model
 public enum HandOverObstacle: Hashable, Sendable, CustomStringConvertible {
     /// The log may lack acknowledged records at its end. Kafka would not detect that loss.
     case incompleteLog(TopicPartition)
-    /// The log has corrupt batches or has lost segments. Kafka would truncate the log there, or skip the records.
+    /// The log has corrupt batches or has lost segments. Kafka would truncate the log at the damage, or skip the
+    /// affected records.
     case damagedLog(TopicPartition)
-    /// The checkpoint files list records of a log that no readable directory has.
+    /// The checkpoint files show that the partition had records, but no readable log directory has the partition's log.
     case missingLog(TopicPartition)
     /// A synced log has lost its `partition.metadata` file. Kafka would treat the log as a stray log.
     case missingTopicID(TopicPartition)
@@ -16,7 +17,7 @@ public enum HandOverObstacle: Hashable, Sendable, CustomStringConvertible {
     /// A future log exists, but no readable directory has the partition's current log. Kafka could promote an
     /// incomplete future log.
     case orphanedFutureLog(TopicPartition)
-    /// The replay could not restore all entries of the journal.
+    /// The journal replay could not write all entries of the journal to their logs.
     case journal(problem: String)
 
     /// The maximum number of obstacles that `summary` names.

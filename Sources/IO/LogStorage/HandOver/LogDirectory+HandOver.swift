@@ -26,7 +26,7 @@ extension LogDirectory {
                 obstacles.append(.unfinishedLog(name))
             } else if hasCurrentLog(of: name, among: directories) {
                 if closedLogs.contains(name), !hasCurrentLog(of: name, among: [path]) { continue }
-                // Kafka could replace the current log with this future log, which may be incomplete.
+                // Remove the future log. It may be incomplete, and Kafka could replace the current log with it.
                 try onDisk { () throws(FileError) in try fileSystem.removeTree(logPath) }
             } else {
                 obstacles.append(.orphanedFutureLog(name))

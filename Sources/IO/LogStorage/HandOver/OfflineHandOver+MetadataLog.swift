@@ -16,7 +16,8 @@ extension OfflineHandOver {
         do throws(LogError) {
             stored = LeaderEpochCache(try file.read() ?? [])
         } catch .corruptFile {
-            // An unreadable file contradicts every batch, as a missing file does.
+            // Treat a corrupt checkpoint file like a missing file. `stored` stays empty, so any batch in the log causes
+            // the file to be rewritten.
         } catch {
             throw error
         }

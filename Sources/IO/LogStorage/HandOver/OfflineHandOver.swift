@@ -17,17 +17,19 @@ public struct OfflineHandOver {
         case alreadyReady
         /// The directory is now ready. `accepted` lists the losses that `acceptsLoss` has permitted.
         case ready(restoredLogCount: Int, accepted: [HandOverObstacle])
-        /// The directory is not ready, and Kafka still cannot start on it. The journal and the checkpoints are kept, so
-        /// that a broker can repair the logs.
+        /// The directory is not ready for Apache Kafka, so it keeps the `KafkaGuard` that prevents Kafka from starting.
+        /// The journal and the checkpoint files are kept, so that a Martlet broker can repair the logs.
         case guarded([HandOverObstacle])
         case failed(LogError)
     }
 
     /// True if an operator accepts that Kafka starts without the records that a directory has lost.
     public var acceptsLoss = false
-    /// True if the node uses tiered storage.
+    /// True if the node uses tiered storage, so that a log may have remote segments that its manifest file does not
+    /// record.
     public var adoptsRemoteSegments = false
-    /// Receives each decision of the `RemovalPolicy`.
+    /// Receives each decision of the `RemovalPolicy` on whether records may be removed, and whether a copy must be
+    /// kept.
     public var reportRemoval: (DecidedRemoval) -> Void = { _ in }
 
     private let directories: [(directory: LogDirectory, id: DirectoryID)]
@@ -62,8 +64,8 @@ public struct OfflineHandOver {
         forEachPendingDirectory { run, directory, id throws(LogError) in
             try run.replayJournal(of: directory, id)
         }
-        // Complete the swaps in all directories before removing any replaced log, because the name of a replaced log is
-        // the only proof that its future log is complete.
+        // Promote the complete future logs in all directories before removing any log that a future log has replaced.
+        // The directory name of the replaced log is the only proof that the future log is complete.
         forEachPendingDirectory { run, directory, _ throws(LogError) in
             try run.completeSwaps(in: directory)
         }
@@ -110,8 +112,9 @@ public struct OfflineHandOver {
         if journal.isReplayed { replayedJournals.insert(id) }
     }
 
-    /// Completes interrupted swaps. A future log becomes its partition's current log if the partition has no current
-    /// log, and the name of the replaced log proves that the future log is complete.
+    /// Completes the interrupted replacements of current logs by future logs. A future log becomes the current log if
+    /// two conditions hold: the partition has no current log, and the directory name of the replaced log proves that
+    /// the future log is complete.
     private mutating func completeSwaps(in directory: LogDirectory) throws(LogError) {
         let evidence = SwapEvidence(in: contents.values)
         let complete = (contents[directory.path]?.futures ?? []).filter {
@@ -127,7 +130,8 @@ public struct OfflineHandOver {
         }
     }
 
-    /// Moves the old log of each interrupted rebuild into the set-aside store.
+    /// Finds the old logs that a rebuilt log has replaced, and that an interrupted process has left behind. Moves these
+    /// logs into the set-aside store, which keeps removed records for an operator.
     private func setAsideRebuiltLogs(in directory: LogDirectory) throws(LogError) {
         let evidence = SwapEvidence(in: contents.values)
         let store = SetAsideStore(in: directory.path, on: directory.fileSystem)
@@ -180,8 +184,8 @@ public struct OfflineHandOver {
         hasAllDirectories && contents.count == directories.count
     }
 
-    /// Makes future logs the current logs of their partitions, and returns their new paths. A future log may be
-    /// incomplete, but it has more records than the empty log that Kafka would create.
+    /// Promotes each future log whose partition has no current log, and returns the new paths. Such a future log may be
+    /// incomplete, but it has more records than the empty log that Kafka would otherwise create.
     private func promote(
         _ futures: [(partition: TopicPartition, path: String)], in directory: LogDirectory
     ) throws(LogError) -> [(partition: TopicPartition, path: String)] {

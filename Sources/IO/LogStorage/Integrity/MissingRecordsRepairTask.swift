@@ -4,11 +4,12 @@ internal import Ports
 internal import ProducerState
 internal import Records
 
-/// The state machine that writes a segment for missing records (docs/design/storage.md). The segment is swapped in like
-/// a compacted segment, so its transaction index becomes durable together with its batches.
+/// The state machine that writes a new segment to replace missing records, from another replica's batches
+/// (docs/design/storage.md). The new segment is added to the log in the same way as a compacted segment, so its
+/// transaction index becomes durable together with its batches.
 ///
-/// The task accepts only a replica that has a record for every offset. It writes at most `segment.bytes`, and the log
-/// keeps a placeholder for the remaining offsets.
+/// The task accepts only a replica that has a record for every offset. The task writes at most `segment.bytes`, and the
+/// log keeps a placeholder segment for the offsets that are still missing.
 struct MissingRecordsRepairTask: SegmentRewriteTask {
     private enum Phase {
         case awaitingBatches

@@ -148,8 +148,8 @@ struct SegmentRepairTask: SegmentRewriteTask {
         return .inProgress(bytes: scanner.position - begin)
     }
 
-    /// Returns the corrupt range whose batch boundaries are unreadable from `position` on. It ends where recovery has
-    /// found the next valid batch, or else with the segment.
+    /// Returns the corrupt range that starts at `position`, where the batch boundaries become unreadable. The range
+    /// ends at the next valid batch that recovery has found, or else at the end of the segment.
     private func unreadableRange(at position: Int) -> CorruptRange {
         let known = source.damage.first {
             $0.bytes.contains(position) && $0.end.position < source.size

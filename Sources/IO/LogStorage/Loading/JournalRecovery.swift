@@ -7,13 +7,13 @@ public import Ports
 public struct JournalRecovery: Sendable {
     private let replay: JournalReplay
     private let fileSystem: any FileSystem
-    /// The *stranded* entries, which replay could not write to a log, and which may be the only copy of acknowledged
-    /// records.
+    /// The logs that have *stranded* journal entries. The replay could not write these entries to their log, and the
+    /// entries may be the only copy of acknowledged records.
     private var strandedLogs: [JournalReplay.UnmatchedLog] = []
-    /// The end offset of the entries that replay could not write (`strandedLogs`), by the path of their partition's
-    /// log.
+    /// The end offset of the journal entries that the replay could not write to a log (see `strandedLogs`). The key is
+    /// the path of the log.
     private var strandedEnds: [String: Offset] = [:]
-    /// The logs without a manifest to which the replay has appended entries.
+    /// The logs that have lost their manifest file, and to which the replay has appended journal entries.
     private var continuedLogs: [(partition: TopicPartition, log: LastSegmentReplay)] = []
 
     /// Replays the journal of `directory`.
@@ -56,8 +56,9 @@ public struct JournalRecovery: Sendable {
                 continue
             }
             if log.cause == .noManifest {
-                // A log syncs its topic ID before its first journal entry. A directory without a topic ID is therefore
-                // a newer log that was never synced, unless the checkpoint files show that the partition had records.
+                // A log syncs its topic ID before it writes its first journal entry. A log directory without a topic ID
+                // therefore belongs to a newer log than these entries, unless the checkpoint files show that the
+                // partition had records.
                 guard recoveryPoints[name] ?? .zero < end,
                     try topicID(ofLogAt: path).map({ $0 == log.source.topicID }) ?? isCheckpointed,
                     try !ReadOnlyLog(in: path, on: fileSystem).reaches(end)
@@ -69,8 +70,8 @@ public struct JournalRecovery: Sendable {
     }
 
     /// Replays journal entries into each log that has lost its manifest file but has the entries' topic ID. Only the
-    /// entries since the log's last truncation are appended. This is safe because the directory had a `KafkaGuard`, so
-    /// Kafka has neither removed the manifest nor truncated the log.
+    /// entries since the log's last truncation are appended. This is safe because a `KafkaGuard` has kept Apache Kafka
+    /// from starting on this log directory, so Kafka has neither removed the manifest nor truncated the log.
     private mutating func continueLogsWithoutManifest() throws(LogError) {
         var logs: [JournalEntry.Source: LastSegmentReplay] = [:]
         for log in replay.unmatchedLogs where log.cause == .noManifest {
@@ -137,7 +138,8 @@ public struct JournalRecovery: Sendable {
             + "that their logs lack and that do not fit those logs"
     }
 
-    /// Adds the journal's evidence about the log at `path` to the state with which that log is opened.
+    /// Updates `state`, with which the log at `path` will be opened, from the journal. The journal shows up to which
+    /// offset the log was durable, and whether the log may have lost acknowledged records.
     public func addEvidence(aboutLogAt path: String, to state: inout LogCheckpointState) {
         state.durableEnd = max(state.durableEnd, replay.durableEnds[path] ?? .zero)
         if let end = strandedEnds[path] { state.lostEnd = max(state.lostEnd ?? .zero, end) }

@@ -14,9 +14,10 @@ struct LastSegmentReplay {
     let segmentPath: String
     private let segment: Offset
     private let fileSystem: any FileSystem
-    /// The offset after the last appended entry, or nil if the segment has lacked no entry so far.
+    /// The end offset of the last journal entry that the replay has appended to the segment, or nil if the replay has
+    /// not appended any entry.
     private(set) var end: Offset?
-    /// True once an entry has contradicted the log.
+    /// True once a journal entry has contradicted the log. The replay then ignores all later entries.
     private var hasStopped = false
 
     /// Returns nil if the log at `directory` has no segment.

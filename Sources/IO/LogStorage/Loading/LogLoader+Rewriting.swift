@@ -11,7 +11,8 @@ internal import Records
 // Recovery therefore rewrites all bytes that no earlier sync is known to have covered, and the log's first flush syncs
 // these bytes.
 
-/// The writer that rewrites a segment's valid batches in place, if they are above the log's last known sync.
+/// The writer with which recovery writes a segment's valid batches again, at the same position in the file. It rewrites
+/// only the batches that no successful sync is known to have covered, so that the next sync makes them durable.
 ///
 /// The writer writes the same bytes that the `LogScanner` has verified. A second read could return other bytes, because
 /// the kernel may evict a clean page at any time.
@@ -28,7 +29,8 @@ struct BatchRewriter {
         self.provenEnd = provenEnd
     }
 
-    /// Adds the batch at `position`, which must directly follow the previous batch unless `write` was called since.
+    /// Queues the batch at `position` to be rewritten. If other batches are already queued, this batch must directly
+    /// follow them in the file.
     mutating func add(_ batch: RecordBatchView, at position: Int) throws(LogError) {
         guard batch.nextOffset > provenEnd else { return }
         range = (batches.isEmpty ? position : range.lowerBound)..<position + batch.sizeInBytes
@@ -53,8 +55,8 @@ extension LogLoader {
     func rewriteUnprovenFiles(_ examined: [Examined], recoveryPoint: Offset) throws(LogError) {
         guard !history.wasCleanShutdown else { return }
         local.manifest.requireRewriteOfHead()
-        // A log without a recovery point may never have synced this file. The log's first flush syncs the file by its
-        // path.
+        // A log without a recovery point may never have synced its `partition.metadata` file. The log's first flush
+        // syncs that file by its path.
         if recoveryPoint == .zero { try rewrite(PartitionMetadataFile.name) }
         var names: [String] = []
         let end = examined.last?.scan.end.offset ?? .zero
@@ -70,14 +72,16 @@ extension LogLoader {
                 names.append(SegmentFileName(base, .producerSnapshot).description)
             }
             guard item.task.nextSegment != nil else { continue }
-            // The loader seals this segment again, and the first flush then syncs its indexes.
+            // These rewritten index files need no sync here. The loader seals this segment again, and the log's first
+            // flush then syncs the segment's indexes.
             try rewrite(SegmentFileName(base, .offsetIndex).description)
             try rewrite(SegmentFileName(base, .timeIndex).description)
         }
         for name in names { try addToFirstFlush(try rewrite(name)) }
     }
 
-    /// Writes the contents of a small file of the log back to that file. Returns nil if the file is missing or empty.
+    /// Reads a small file in the log's directory and writes the same bytes back, so that the next sync writes them to
+    /// disk. Returns the open file, or nil if the file is missing or empty.
     @discardableResult
     private func rewrite(_ name: String) throws(LogError) -> (any File)? {
         let path = PathName.join(log.directory, name)

@@ -8,8 +8,8 @@ internal import Replication
 /// The steps of recovery that change or remove batches. Each step first copies the old bytes to the set-aside store,
 /// which keeps removed data for an operator.
 extension LogLoader {
-    /// Passes a removal to the `RemovalPolicy`, and returns true if the records must be set aside. Call this method
-    /// before the log changes.
+    /// Applies the `RemovalPolicy` to records that recovery is about to remove. Returns true if a copy of the records
+    /// must be kept in the set-aside store for an operator. Call this method before the log changes.
     ///
     /// - Parameter offsets: The offsets of the records, or nil for bytes that contain no valid batch.
     @discardableResult
@@ -45,16 +45,16 @@ extension LogLoader {
         let offsets = end.flatMap { $0 > point.offset ? point.offset..<$0 : nil }
         let reason: RemovalReason = isLoss ? .corruption : .tornWrite(hasValidBatches: end != nil)
         if !removed.isEmpty || !moved.isEmpty, decideRemoval(of: offsets, reason) {
-            // The offsets of a corrupt batch are unreliable. The copy's file is named after its first offset, so cap
-            // that offset. The name could otherwise collide with a later segment that moves into the same set-aside
+            // The removed bytes are saved in a file that is named after their first offset, which may be corrupt. Cap
+            // that offset, so that the name cannot collide with a later segment that moves into the same set-aside
             // directory.
             let first = max(
                 point.segment,
                 min(point.offset, moved.first.map { $0.baseOffset - 1 } ?? point.offset))
             let tail = log.tail(
                 first..<max(first, end ?? first), copying: removed, of: segment, moving: moved)
-            // With the policy `keep`, the records do not count as lost yet. The replica fetches them again from another
-            // replica, or reports their loss if it becomes the leader first.
+            // With `DamagePolicy.keep`, the removed records do not count as lost yet. This replica fetches them again
+            // from another replica, or reports their loss if it becomes the leader before that fetch.
             let wasCommitted = policy != .keep && (isLoss || point.offset < committedEnd)
             let destination = try setAside(tail, wasCommitted ? .committed : .possiblyCommitted)
             for segment in moved.reversed() { try log.moveLogFile(of: segment, to: destination) }
@@ -85,8 +85,9 @@ extension LogLoader {
 
     // MARK: Logs without another replica
 
-    /// Corrects the batch headers whose original bytes follow from the manifest or from the neighboring batches. For an
-    /// operator who accepts a loss, this method also corrects flipped bits. Returns true if a file has changed.
+    /// Corrects the corrupt batch headers whose original bytes can be derived from the manifest or from the neighboring
+    /// batches. If an operator has accepted data loss, this method also corrects flipped bits. Returns true if a file
+    /// has changed.
     func correctHeaders(_ examined: [Examined]) throws(LogError) -> Bool {
         guard mayCorrect, policy == .keepAll else { return false }
         for item in examined where !item.corrections.isEmpty {
@@ -101,8 +102,8 @@ extension LogLoader {
         return examined.contains { !$0.corrections.isEmpty }
     }
 
-    /// Replaces corrupt batches with batches without records, so that the later records stay readable. Returns true if
-    /// a file has changed.
+    /// Replaces corrupt batches with empty batches or abort markers, so that the later records stay readable. Returns
+    /// true if a file has changed.
     func skipCorruptBatches() throws(LogError) -> Bool {
         guard mayCorrect, policy == .keepAll, let salvage else { return false }
         var replacements:

@@ -31,8 +31,8 @@ extension LogLoader {
             return try log.truncateFully(andStartAt: log.logStartOffset, now: now)
         }
         try restoreOffsets(evidence, recoveryPoint: recoveryPoint)
-        // The first startup after Apache Kafka finds no manifest file, and trusts the transaction indexes so that it
-        // need not read the whole log. Other startups verify the indexes that the manifest does not cover.
+        // A log that Apache Kafka wrote last has no manifest file. Trust the transaction indexes of such a log, so that
+        // startup need not read the whole log. Otherwise verify the indexes that the manifest does not cover.
         let verifiesUnclaimedIndexes =
             evidence.manifest != nil || log.recoveryReport.manifestDamage != nil
         try restoreProducers(
@@ -58,8 +58,9 @@ extension LogLoader {
         }
     }
 
-    /// Loads the leader epoch checkpoint, and returns its contents. Rebuilds the epochs from `tailStart` on, or all
-    /// epochs if the file is missing or corrupt, or contradicts the manifest or the batches.
+    /// Loads the leader epoch checkpoint, and returns the contents of that file. The epochs from `tailStart` on are
+    /// rebuilt from the segments. All epochs are rebuilt if the file is missing or corrupt, or if it contradicts the
+    /// manifest or the batches.
     private func restoreEpochs(from tailStart: Offset?, recoveryPoint: Offset) throws(LogError)
         -> LeaderEpochCache
     {
@@ -176,8 +177,8 @@ extension LogLoader {
         log.cleanedUpTo = min(log.cleanedUpTo, end)
         (log.durableOffset, log.recoveryPoint) = (end, end)
         guard log.recoveryReport.wasRecovered else { return log.limitGapsToLogEnd() }
-        // The changes since the last checkpoint may be only in the page cache after a kill, so they do not count as
-        // durable.
+        // If the previous process was killed, its changes since the last checkpoint may be only in the page cache.
+        // These changes therefore do not count as durable.
         log.durableOffset = min(max(recoveryPoint, log.size == 0 ? .zero : log.logStartOffset), end)
         log.recoveryPoint = log.durableOffset
         log.flushState.isTruncationUnsynced = true
@@ -202,9 +203,9 @@ extension LogLoader {
         guard log.configuration.tracksProducers else { return }
         let findings = Dictionary(
             uniqueKeysWithValues: examined.map { ($0.segment.baseOffset, $0) })
-        // The replay of the producer state starts after the last records that are missing or may be missing. A scan has
-        // removed the transaction index entries of the batches that it read, and the replay restores only the entries
-        // from `replayStart` on. The indexes of earlier scanned segments are therefore rebuilt separately.
+        // The replay of the producer state starts after the last records that are missing or may be missing. The
+        // recovery scan has removed the transaction index entries of all batches that it read, but the replay restores
+        // only the entries from `replayStart` on. Rebuild the indexes of the earlier scanned segments separately.
         let replayStart = max(
             tailStart, local.segments.last(where: \.isMissing)?.nextOffset ?? .zero,
             log.unconfirmedGaps.last?.upperBound ?? .zero)
@@ -237,8 +238,8 @@ extension LogLoader {
         try log.markIfTransactionsAreUnknown(snapshotLimit: replayStart)
     }
 
-    /// Returns false if the transactions that are open at the start of a segment are unknown, because a rebuilt
-    /// transaction index could then lack entries.
+    /// Returns true if the transaction index of `segment` can be rebuilt. The rebuild needs the transactions that are
+    /// open at the start of the segment, because the new index could otherwise lack entries.
     private func canRebuildIndex(of segment: Segment) -> Bool {
         guard !log.lacksProducerState else { return false }
         return log.snapshots.contains(segment.baseOffset)
@@ -247,7 +248,7 @@ extension LogLoader {
 
     // MARK: The manifest
 
-    /// Writes the manifest of the recovered log, as far as the disk has space for it.
+    /// Writes the manifest file of the recovered log. If the disk is full, the write is left to the next flush.
     private func storeManifest(replacing stored: LogManifest?) throws(LogError) {
         if local.syncedSpan.end == log.active.spans.end { local.syncedSpan = log.active.spans.last }
         if let stored {

@@ -18,9 +18,10 @@ struct LogLoader {
     let now: Timestamp
     /// Receives the number of segments that remain to be examined.
     let progress: ((Int) -> Void)?
-    /// The offset from which all batches are read, even if the planner trusts them.
+    /// The offset from which the loader reads and verifies all batches, even in segments that the `RecoveryPlanner`
+    /// would accept without a scan.
     var rescanOffset: Offset?
-    /// True if the loader may correct batches. The log must then be loaded again.
+    /// True if the loader may correct corrupt batches. After a correction, the log must be loaded again.
     var mayCorrect = true
 
     var fileSystem: any FileSystem { log.fileSystem }
@@ -81,7 +82,8 @@ struct LogLoader {
     private func hadManifest(_ names: [String]) -> Bool {
         guard history.expectsManifest, names.contains(where: { SegmentFileName($0)?.kind == .log })
         else { return false }
-        // A power failure before the log's first flush can leave a manifest file without a valid header.
+        // A power failure before the log's first flush can leave a manifest file without a valid header. An invalid
+        // manifest file therefore counts as a lost manifest only if the log has been flushed.
         let wasFlushed = max(history.recoveryPoint, salvage?.highWatermark ?? .zero) > .zero
         return wasFlushed || !names.contains(ManifestFile.name)
     }
@@ -101,8 +103,8 @@ struct LogLoader {
         evidence.policy = policy
         evidence.wasCleanShutdown = history.wasCleanShutdown
         evidence.recoveryPoint = history.recoveryPoint
-        // A generation above 0 means that the log was truncated. The checkpointed log start offset may then be too
-        // high, so only the manifest's value counts.
+        // The manifest's `generation` counts the log's truncations. After a truncation, the checkpointed log start
+        // offset may be too high, so use only the start offset in the manifest.
         let isCheckpointValid = head.generation == 0
         evidence.startOffset = max(
             head.startOffset, isCheckpointValid ? history.logStartOffset : .zero)
@@ -174,7 +176,8 @@ struct LogLoader {
             if isClaimed {
                 segment.recordsEnd = task.claims.end.offset
             } else if segment.recordsEnd < next {
-                // If the segment ends in corrupt bytes, the background scrubber handles them later.
+                // If the segment ends in corrupt bytes, `findRecordsEnd` returns nil. The segment is then opened
+                // anyway, and the background scrubber handles the corruption later.
                 let end = try segment.findRecordsEnd()
                 guard end?.position ?? segment.size == segment.size else { return false }
                 segment.recordsEnd = end?.offset ?? next
@@ -219,7 +222,8 @@ struct LogLoader {
         for offsets in plan.missing { try log.insertPlaceholder(for: offsets, now: now) }
         if let point = plan.truncationPoint { log.active.spans = try log.active.spans(upTo: point) }
         restoreClaims(evidence, plan)
-        // The manifest must durably record the loss before the truncation removes the damaged bytes that reveal it.
+        // Store the data loss durably in the manifest before truncating. The truncation removes the damaged bytes,
+        // which are the evidence of that loss.
         if plan.loss != nil { try local.storeWithdrawal(by: .now) }
         if let point = plan.truncationPoint {
             try cutLog(
@@ -227,7 +231,7 @@ struct LogLoader {
         }
     }
 
-    /// Throws the error for a log that has lost records and has no other copy. The segments stay unchanged.
+    /// Throws if the log has lost records and no other replica of the log exists. The segments stay unchanged.
     private func throwIfRejected(
         _ plan: RecoveryPlan, by planner: RecoveryPlanner, _ examined: [Examined]
     ) throws(LogError) {

@@ -22,7 +22,8 @@ struct LogScanner {
     /// The leader epoch of the last valid batch that the scanner has read.
     private var epoch: LeaderEpoch?
 
-    /// The header corrections that follow from the CRC or from the manifest, and the offsets of their batches.
+    /// The corrections of corrupt batch headers that the scanner has derived from the CRC or from the manifest. Each
+    /// correction has the offset of its batch.
     private(set) var corrections: [(patch: BatchHeaderRepair.Patch, offset: Offset)] = []
     /// A description of the first invalid batch.
     private(set) var firstFault: String?
@@ -60,8 +61,8 @@ struct LogScanner {
             }
             break
         }
-        // The file may be shorter than the manifest records, so cut the segment's spans at the point where the scan has
-        // ended.
+        // The file may have fewer batches than the manifest lists. Shorten the segment's description of its batches
+        // (`spans`) to the point where the scan has ended.
         segment.spans.truncate(to: point, removedDigest: nil)
         scan.end = point
         return scan
@@ -102,8 +103,8 @@ struct LogScanner {
         guard try assessEpoch(of: header) == .plausible else { return false }
         guard header.baseOffset > point.offset else { return true }
         guard claim != nil || header.nextOffset <= task.gapEnd else { return false }
-        // A base offset that corruption has raised looks like a valid gap, but the batch then overlaps its successor.
-        // If the successor would overlap this batch even without the gap, the successor is the corrupt batch.
+        // If corruption has raised a base offset, the batch seems to follow a valid offset gap, but its offsets overlap
+        // the next batch. If the two batches would overlap even without the gap, the next batch is the corrupt batch.
         let following = try search.validHeader(at: point.position + header.sizeInBytes)
         let overlapped = consecutiveEnd(of: header)..<header.nextOffset
         return !overlapped.contains(following?.baseOffset ?? header.nextOffset)
@@ -128,7 +129,7 @@ struct LogScanner {
             following.append(next.partitionLeaderEpoch)
             position += next.sizeInBytes
         }
-        // The checkpoint matters only if the next batch has another epoch.
+        // Consult the leader epoch checkpoint only if the next batch has a different epoch than this batch.
         let isDisputed = following.first.map { $0 != stored } ?? false
         let checkpointed = isDisputed ? try checkpointedEpoch(point.offset) : nil
         return EpochNeighbors(previous: epoch, following: following, checkpointed: checkpointed)
@@ -157,7 +158,8 @@ struct LogScanner {
     private enum Fault {
         /// The segment is corrupt up to this point, whose position and offset are known. The scan continues there.
         case damage(upTo: LogPoint)
-        /// The segment ends here.
+        /// The segment's valid batches end here. The value classifies the remaining bytes as a torn write or as
+        /// corrupt.
         case remainder(SegmentScan.Remainder)
     }
 
@@ -174,8 +176,9 @@ struct LogScanner {
         return try assessInvalidBytes(claim)
     }
 
-    /// Returns damage that ends at `position` and `offset`. Returns nil if these values lie outside the segment, or
-    /// beyond `claim`, which is the run of batches that the manifest records as synced here.
+    /// Returns a `Fault` for a corrupt range that ends at `position` and `offset`. Returns nil if that end lies outside
+    /// the segment or beyond `claim`. `claim` is the run of batches that the manifest lists as synced at the current
+    /// position.
     private func damage(upTo position: Int, _ offset: Offset, _ claim: LocatedSpan?) -> Fault? {
         guard offset > point.offset, isWithinSegment(offset),
             position <= claim?.end.position ?? position,
@@ -185,8 +188,8 @@ struct LogScanner {
             upTo: LogPoint(segment: segment.baseOffset, position: position, offset: offset))
     }
 
-    /// Returns damage that extends to the end of `claim`, a run of batches that the manifest records as synced. Returns
-    /// nil if the file is shorter.
+    /// Returns a `Fault` for a corrupt range that extends to the end of `claim`, which is a run of batches that the
+    /// manifest lists as synced. Returns nil if the file ends before `claim` does.
     private func damage(upToEndOf claim: LocatedSpan?) -> Fault? {
         guard let claim, claim.end.position <= search.end else { return nil }
         return damage(upTo: claim.end.position, claim.end.offset, claim)
@@ -259,8 +262,9 @@ struct LogScanner {
         return .remainder(isTorn ? .tornWrite : .corrupt)
     }
 
-    /// Returns the offset at which the corrupt batch at the current position ends: at the next segment, or at the
-    /// offset in its header. Returns nil if the batch does not fill the rest of the file, or if that offset is unknown.
+    /// Returns the end offset of the corrupt batch at the current position, if that batch fills the rest of the file.
+    /// In a sealed segment, the result is the base offset of the next segment. In the active segment, the result comes
+    /// from the batch's header. Returns nil if the batch does not fill the file, or if its end offset is unknown.
     private func endOfLastBatch(_ repair: BatchHeaderRepair, _ patch: BatchHeaderRepair.Patch?)
         throws(LogError) -> Offset?
     {

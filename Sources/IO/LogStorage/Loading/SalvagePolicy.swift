@@ -9,13 +9,15 @@ public struct SalvagePolicy {
     /// True if an operator accepts the loss of all corrupt batches. Recovery then reads the whole log, and replaces the
     /// batches that it cannot correct with batches without records.
     public var acceptsLoss = false
-    /// Receives each decision of the `RemovalPolicy` before recovery changes the log.
+    /// Called before recovery removes records from the log, with the `RemovalPolicy`'s decision on whether a copy of
+    /// these records is kept.
     public var reportRemoval: (DecidedRemoval) -> Void = { _ in }
 
     /// - Parameters:
     ///   - store: receives every byte that recovery removes or changes, except for the remains of a torn write.
     ///   - highWatermark: the checkpointed high watermark.
-    ///   - repairsSegments: true if the log continues after a corrupt batch. Otherwise the log ends there.
+    ///   - repairsSegments: true if recovery keeps the batches that follow a corrupt batch. Otherwise recovery
+    ///     truncates the log at the corrupt batch.
     public init(store: SetAsideStore, highWatermark: Offset = .zero, repairsSegments: Bool) {
         self.store = store
         self.highWatermark = highWatermark

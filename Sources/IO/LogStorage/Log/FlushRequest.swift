@@ -59,7 +59,7 @@ struct JournalProgress {
     }
 
     var current = Counts()
-    /// The values of `current` that the last completed flush has covered.
+    /// The values that `current` had when the last completed flush was requested.
     private(set) var synced = Counts()
     /// The point up to which the journal has made batches durable since the log's last truncation.
     var durablePoint: LogPoint?
@@ -91,7 +91,7 @@ struct FlushState {
     /// The recent changes of the manifest's start offset. Each element has the sequence number of the manifest write
     /// that stores the change, and the log start offset before the change.
     var logStartChanges: [(write: UInt64, previous: Offset)] = []
-    /// The error of a manifest write that its caller could not report. The next checkpoint throws it.
+    /// The error of a failed manifest write whose caller could not throw. The log's next checkpoint throws this error.
     var manifestFailure: LogError?
     /// The number of changes to the partition directory's entry in its parent directory. `parentSynced` is the number
     /// that have been synced.

@@ -42,7 +42,8 @@ public struct LocalCopy: Sendable {
                 files.removeFirst()
                 continue
             }
-            // Recovery can replace corrupt records with abort markers, so the comparison ignores local control batches.
+            // Ignore local control batches. Recovery may have replaced corrupt local records with abort markers, which
+            // the remote segment does not have.
             if local.hasSameRecords(as: remote) == false, !local.isControl,
                 offsets.overlaps(local.baseOffset..<local.nextOffset),
                 try files[index].scanner.batch(local).isCRCValid()

@@ -16,16 +16,16 @@ public struct LogRecoveryReport: Hashable, Sendable {
     public var setAside: [SetAsideEntry] = []
     /// The number of segments that were removed because they followed a truncation point or an offset gap.
     public var segmentsRemoved = 0
-    /// A description of the manifest's damage, or nil if it had none. Recovery accepts the segments that a damaged
-    /// manifest no longer describes.
+    /// A description of the damage in the manifest file, or nil if the file was intact. If a damaged manifest no longer
+    /// describes some segments, recovery accepts these segments as they are.
     public var manifestDamage: String?
-    /// The decisions that the recovery planner has made.
+    /// The cases that the `RecoveryPlanner` has applied to this log.
     public var branches: Set<RecoveryBranch> = []
     /// Corrupt or leftover files that were removed or rebuilt.
     public var repairedFiles: [String] = []
 
     public init() {}
 
-    /// The names of the planner's decisions, sorted and separated by commas.
+    /// The names of the recovery cases in `branches`, sorted and separated by commas.
     public var branchNames: String { branches.map(\.rawValue).sorted().joined(separator: ",") }
 }

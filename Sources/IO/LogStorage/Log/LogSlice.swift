@@ -30,8 +30,8 @@ public struct LogSlice: Sendable {
     /// True if some of the slice's batches were in the segment's in-memory tail at the time of the read.
     public var reachesTail: Bool { file is SegmentSnapshot }
 
-    /// Returns the chunks that send the slice in a response: a region of the file, followed by the batches that are
-    /// only in memory. `check` verifies data that is read from disk.
+    /// Returns the slice's bytes as chunks for a response: a region of the segment file, followed by the batches that
+    /// are only in memory. `check` verifies data that is read from disk.
     public func outgoingChunks(_ check: @autoclosure () -> FileRegionVerifier?) -> [OutgoingChunk] {
         guard let file, count > 0 else { return [] }
         let (begin, end) = (start.position, start.position + count)

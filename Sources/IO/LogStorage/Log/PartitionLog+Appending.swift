@@ -20,8 +20,8 @@ extension PartitionLog {
         if producers != nil, batch.hasProducerID {
             let producerValidation = try producerValidation(on: batch, origin, mustStartAtZero)
             if case .duplicate(let earlier) = producerValidation {
-                // The original batch may still be only in memory. Without a `tailBudget`, the caller may acknowledge
-                // the duplicate before a sync, so write the original batch to the file first.
+                // The original batch may still be only in memory. If `tailBudget` is nil, the caller may acknowledge
+                // the duplicate without waiting for a sync, so write the original batch to the file first.
                 if tailBudget == nil { try writeTail() }
                 return .duplicate(of: earlier)
             }
@@ -145,8 +145,8 @@ extension PartitionLog {
                 try write(bytes[written..<written + runBytes], headers[run])
                 written += runBytes
                 try roll(before: header, now: now)
-                // Record the offset gap in the manifest again. A roll may have flushed the log, and the first flush
-                // after a truncation makes the manifest forget the gaps above the log end offset.
+                // Record the offset gap in the manifest again. The roll may have flushed the log, and the first flush
+                // after a truncation removes the gaps above the log end offset from the manifest.
                 if let endAfterGap { try permitGap(beforeBatchEndingAt: endAfterGap) }
                 run = index..<index
                 runBytes = 0

@@ -20,7 +20,8 @@ extension PartitionLog {
         try checkOpen()
         // Damage may hide an abort marker. Compaction could then keep an aborted record instead of a committed record.
         guard health.intactEnd == nil else { return nil }
-        // Compaction also reads the batches below the log start offset, and `health` omits the damage in those batches.
+        // Check the oldest segments for damage separately. `health` omits damage below the log start offset, but
+        // compaction also reads the batches there.
         let oldest = segments[...segmentIndex(for: logStartOffset)]
         guard oldest.allSatisfy({ !$0.isMissing && $0.damage.isEmpty }) else { return nil }
         let first = cleanedUpTo > logEndOffset ? logStartOffset : max(cleanedUpTo, logStartOffset)

@@ -4,10 +4,10 @@ internal import ProducerState
 
 /// Corruption handling in `PartitionLog`: selecting segments to verify and starting repairs.
 extension PartitionLog {
-    /// Returns an integrity scan for the first non-empty segment that starts at or above `offset`. The whole segment
-    /// must be below `bound`, the checkpointed recovery point and the durable offset; otherwise the result is nil. The
-    /// active segment therefore qualifies only if it has had no recent appends. Missing records, and a sealed
-    /// segment with known damage, always qualify.
+    /// Returns an integrity scan for the first non-empty segment that starts at or above `offset`. Returns nil unless
+    /// that whole segment lies below `bound`, below the checkpointed recovery point and below the durable offset. The
+    /// active segment is therefore scanned only if it has had no recent appends. These limits do not apply to a
+    /// placeholder for missing records, or to a sealed segment with known damage.
     public func scan(from offset: Offset, below bound: Offset) -> SegmentIntegrityScan? {
         let limit = min(bound, minCheckpointedRecoveryPoint, durableOffset)
         let segment = segments.first {
@@ -36,8 +36,8 @@ extension PartitionLog {
     /// Returns true if the scanned segment is still part of the log and unchanged.
     public func containsSegment(_ scan: SegmentIntegrityScan) -> Bool { segment(of: scan) != nil }
 
-    /// Records that `scan` has found no corruption. For batches that the manifest lists as unverified, the manifest
-    /// adopts the description that the scan has computed.
+    /// Records that `scan` has found no corruption in its segment. If the manifest lists batches of that segment as
+    /// unverified, the manifest now gets the description of these batches that the scan has computed.
     public func segmentVerified(_ scan: SegmentIntegrityScan) throws(LogError) {
         guard !isClosed, let segment = segment(of: scan), segment.spans.hasUnverified,
             segment.damage.isEmpty, segment.baseOffset < local.syncedSpan.end.segment
@@ -48,7 +48,8 @@ extension PartitionLog {
         local.spansChanged(in: segment.offsets)
     }
 
-    /// Removes the damaged ranges that `scan.repairHeader` has repaired from the log's health. Blocks on disk I/O.
+    /// Updates the log after `scan.repairHeader` has repaired a batch header. The damaged ranges that are now valid are
+    /// removed from `health`, and the producer state is rebuilt. Blocks on disk I/O.
     public func headerRepaired(_ scan: SegmentIntegrityScan, now: Timestamp) throws(LogError) {
         guard !isClosed, let segment = segment(of: scan), !segment.damage.isEmpty else { return }
         for damage in segment.damage
@@ -87,9 +88,9 @@ extension PartitionLog {
                 indexInterval: configuration.indexIntervalBytes, on: fileSystem))
     }
 
-    /// Starts a repair. This method first flushes the log and stores the manifest, so that the manifest lists all
-    /// missing records and the end of the data that it records as synced is not in a segment that the repair replaces.
-    /// Blocks briefly on disk I/O.
+    /// Starts a repair. This method first flushes the log and stores the manifest, for two reasons. The manifest must
+    /// list all missing records. Also, the manifest's synced position must not lie in a segment that the repair
+    /// replaces. Blocks briefly on disk I/O.
     func beginJob(_ task: any SegmentRewriteTask) throws(LogError) -> SegmentRewriteJob {
         try complete(prepareFlush())
         try local.storeManifest(by: .now)

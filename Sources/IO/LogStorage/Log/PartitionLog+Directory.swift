@@ -23,8 +23,8 @@ extension PartitionLog {
             flushState.isTopicIDUnsynced = true
             flushState.directoryChanges += 1
         }
-        // Sync the metadata log's manifest file at once. Without a manifest, recovery would mistake unsynced writes
-        // that a power failure has lost for damage.
+        // For the metadata log, sync the manifest file at once. A power failure can lose unsynced writes, and without a
+        // manifest, recovery would treat that loss as corruption.
         try local.storeManifest(by: partition == .metadata ? .now : .nextFlush)
         state = .present(hasMetadata: true)
     }
@@ -92,7 +92,8 @@ extension PartitionLog {
         do throws(LogError) {
             try writeTail()
         } catch {
-            // The rename must work on a full disk, because a deletion or a move may be the only way to free space.
+            // Ignore a full disk. The log's directory must still be renamed, because deleting or moving the log may be
+            // the only way to free space.
             guard error.isNoSpace else { throw error }
         }
         // Sync the directory now, because it may have a new segment file. The log's next background flush syncs the

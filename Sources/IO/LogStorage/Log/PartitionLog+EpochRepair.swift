@@ -12,8 +12,9 @@ extension PartitionLog {
     /// The maximum number of batches whose epochs are repaired.
     private static let repairedEpochsMax = 64
 
-    /// Gives the log's last batches the preceding leader epoch if their own epochs exceed `current` and may be corrupt.
-    /// A leader would reject every fetch with such an epoch. Returns true if a batch has changed.
+    /// Repairs the log's last batches if their leader epochs exceed `current` and may be corrupt. These batches get the
+    /// log's latest epoch that does not exceed `current`. Without the repair, a leader would reject every fetch of this
+    /// replica. Returns true if a batch has changed.
     ///
     /// The lower epoch could hide a divergence from another replica. If other replicas exist, this method therefore
     /// marks the batches as unreliable first.
@@ -44,7 +45,8 @@ extension PartitionLog {
         return true
     }
 
-    /// Durably removes the leader epochs that the manifest file records for the batches from `position` in `first` on.
+    /// Durably removes the manifest's description of the log's last batches, which includes their leader epochs. The
+    /// first of these batches is at `position` in the segment `first`.
     private func forgetSpans(from first: Segment, at position: Int, _ offset: Offset)
         throws(LogError)
     {
@@ -67,12 +69,15 @@ extension PartitionLog {
         return epochs.entries.first { $0.epoch > current && $0.startOffset < logEndOffset }
     }
 
-    /// Returns true if recovery has found this epoch only in batch headers, and not in the manifest or the checkpoint.
+    /// Returns true if recovery has found this leader epoch only in batch headers, and neither in the manifest nor in
+    /// the leader epoch checkpoint.
     private func isUnconfirmed(_ entry: LeaderEpochCache.Entry) -> Bool {
         unconfirmedEpochs.contains(entry)
     }
 
-    /// Returns the batches from `offset` on. Returns nil if there are none, or too many for flipped bits to explain.
+    /// Returns the batches from `offset` on, whose leader epochs are to be repaired. Returns nil if there is no such
+    /// batch. Also returns nil for more than `repairedEpochsMax` batches, because flipped bits cannot explain that many
+    /// wrong epochs.
     private func lastBatches(
         from offset: Offset
     ) throws(LogError) -> [(segment: Segment, position: Int, header: RecordBatchHeader)]? {

@@ -101,8 +101,8 @@ extension PartitionLog {
         return true
     }
 
-    /// Runs a write of the manifest for a caller that cannot throw. The records do not depend on the write, so the next
-    /// checkpoint reports a failure.
+    /// Runs a manifest write for a caller that cannot throw. If the write fails, the error is stored, and the next
+    /// checkpoint throws it. That delay is safe because the log's records do not depend on the write.
     private func deferringFailure(_ write: () throws(LogError) -> Void) {
         do throws(LogError) {
             try write()
@@ -112,9 +112,9 @@ extension PartitionLog {
         }
     }
 
-    /// Returns the paths that must be synced before the segments preceding `next` are deleted. After the deletion, a
-    /// restart restores the log's end offset and producer state from the remaining files alone. If no records remain,
-    /// these files include the leader epoch checkpoint.
+    /// Prepares the deletion of the segments before `next`, and returns the paths that must be synced before that
+    /// deletion. Afterwards, a restart must be able to restore the log's end offset and producer state from the
+    /// remaining files alone. If no records remain, the restart also needs the leader epoch checkpoint.
     func prepareRemoval(before next: Segment) throws(LogError) -> [SyncPath] {
         guard !next.isOnDisk else { return [] }
         try createFiles()

@@ -33,15 +33,16 @@ extension PartitionLog {
     /// True if all changes are durable, in the log's files or in the journal. The segment files may still be unsynced.
     public var isCommitted: Bool { durableOffset == logEndOffset && !needsFlush }
 
-    /// The point up to which a flush or the journal has made the batches durable.
+    /// The position in the log up to which the batches are durable, through either a flush or the journal.
     var committedPoint: LogPoint {
         let synced = local.syncedSpan.end
         guard let journaled = flushState.journal.durablePoint else { return synced }
         return synced.precedes(journaled) ? journaled : synced
     }
 
-    /// Returns the batches that the journal must copy to make all appends so far durable, or nil if the owner must use
-    /// `prepareFlush` instead. The owner must not have another `JournalCommit` of this log in flight.
+    /// Returns the batches that the journal must copy to make all appends so far durable. Returns nil if the journal
+    /// cannot be used, and the caller must then use `prepareFlush`. No other `JournalCommit` of this log may be in
+    /// flight.
     public func prepareJournaledCommit() -> JournalCommit? {
         let start = committedPoint
         guard isOnDisk, let topicID, start.offset == durableOffset, durableOffset < logEndOffset,
@@ -110,9 +111,10 @@ extension PartitionLog {
     /// True if the journal may have the only durable copy of some batches.
     public var hasUnsyncedCommits: Bool { flushState.journal.hasUnsyncedCommits }
 
-    /// Returns the flush after which the journal may release all of this log's entries so far. Returns nil if no flush
-    /// is needed, or if the log was closed without keeping its unsynced files open. The flush also works after the
-    /// log's directory was renamed.
+    /// Returns a flush request that syncs the batches whose only durable copy is in the journal. After that flush, the
+    /// journal may release this log's current entries. The flush works even if the log's directory was renamed.
+    ///
+    /// Returns nil if no flush is needed, or if the log was closed without keeping its unsynced files open.
     public func prepareWriteBack() -> FlushRequest? {
         guard hasUnsyncedCommits else { return nil }
         guard isClosed else {
@@ -125,7 +127,8 @@ extension PartitionLog {
         }
         guard let files = flushState.journal.filesAtClose else { return nil }
         var request = addingTail(to: makeFlushRequest(isCheckpoint: false, files: files))
-        // Another log may have this log's former path, so the request must neither sync nor write by path.
+        // This log is closed, and another log may now use its path. The request must therefore use only the open files,
+        // and must not sync or write any file by its path.
         (request.paths, request.generation) = ([], -1)
         return request
     }
@@ -138,8 +141,9 @@ extension PartitionLog {
         flushState.journal.durablePoint = nil
     }
 
-    /// The write and the sync of the manifest that follow a flush with `defersManifestWrite`, or nil if the log is
-    /// closed. Without that sync, the kernel would later write the manifests of all logs in one burst.
+    /// The pending write and sync of the manifest file, which the caller must perform after a flush that had
+    /// `defersManifestWrite` set. The value is nil if the log is closed. Without the sync, the kernel would later write
+    /// the manifests of all logs in one burst.
     public var manifestUpdate: ManifestUpdate? {
         isOnDisk ? ManifestUpdate(manifest: local.manifest, directory: directory) : nil
     }
@@ -150,8 +154,9 @@ public struct ManifestUpdate: Sendable {
     let manifest: ManifestFile
     let directory: String
 
-    /// Writes the manifest file, unless the log has written that file itself or was renamed since the flush. Returns
-    /// the sync that must follow, or nil if the manifest is already durable. Blocks on disk I/O.
+    /// Writes the manifest file. The write is skipped if, since the flush, the log has written its manifest itself or
+    /// its directory was renamed. Returns the sync that the caller must then perform, or nil if the manifest is already
+    /// durable. Blocks on disk I/O.
     public func write() throws(LogError) -> ManifestSync? {
         try manifest.writeDeferredHead()
         return prepareSync()

@@ -39,20 +39,22 @@ extension PartitionLog {
         return health
     }
 
-    /// The value that `health.isRepairedByRebuild` reports. The log's owner sets this value.
+    /// True if the log scrubber has decided to repair the damage by rebuilding the whole log from the leader. The log's
+    /// owner sets this value, and `health` reports it.
     public var isRepairedByRebuild: Bool {
         get { local.isRepairedByRebuild }
         set { local.isRepairedByRebuild = newValue }
     }
 
-    /// The value that `health.corruptRanges` reports. The log's owner sets this value. Reading it does not examine the
-    /// segments.
+    /// The corrupt offset ranges that the log scrubber is checking or repairing. The log's owner sets this value.
+    /// Unlike `health`, this property does not examine the segments.
     public var corruptRanges: [CorruptRange] {
         get { local.corruptRanges }
         set { local.corruptRanges = newValue }
     }
 
-    /// The value of `health.loss`. Reading it does not examine the segments.
+    /// The evidence that the log may lack acknowledged records, or nil. The value equals `health.loss`, but reading it
+    /// does not examine the segments.
     public internal(set) var loss: ReplicaHealth.Loss? {
         get { local.loss }
         set { local.loss = newValue }
@@ -77,8 +79,9 @@ extension PartitionLog {
     /// Copies `loss` and `needsRebuild` from `source` to this log, which must be a complete replacement of `source`.
     /// The next flush makes the change durable.
     ///
-    /// - Parameter isRebuilt: True if this log has the leader's batches in place of the unreliable records. The
-    ///   manifest stores this value, so that a startup can complete an interrupted swap.
+    /// - Parameter isRebuilt: True if this log was rebuilt from the leader, so that it lacks the unreliable records of
+    ///   `source`. The manifest stores this value, so that a startup can complete an interrupted replacement of
+    ///   `source`.
     public func inheritHealth(of source: PartitionLog, isRebuilt: Bool) throws(LogError) {
         try setNeedsRebuild(source.needsRebuild && !isRebuilt)
         var inherited = source.loss
@@ -89,12 +92,13 @@ extension PartitionLog {
         if isOnDisk { try local.storeManifest(by: .nextFlush) }
     }
 
-    /// Clears `loss.unreliableOffset`, because the log no longer has these records or because the replica leads with
-    /// them. Blocks briefly on disk I/O.
+    /// Clears `loss.unreliableOffset`, the offset from which the records may differ from the leader's log. Call this
+    /// when the log no longer has these records, or when this replica has become the leader. Blocks briefly on disk
+    /// I/O.
     public func clearUnreliableOffset() throws(LogError) {
         guard loss?.unreliableOffset != nil else { return }
-        // Make a truncation durable first. A power failure could otherwise restore the unreliable records after the
-        // offset has been cleared.
+        // Flush first, so that any earlier truncation is durable. A power failure could otherwise restore the
+        // unreliable records after `unreliableOffset` has been cleared.
         try complete(prepareFlush())
         loss?.unreliableOffset = nil
         try local.storeWithdrawal(by: .now)
@@ -148,7 +152,8 @@ extension PartitionLog {
         do throws(LogError) {
             write = try local.storeManifestIfPossible(by: .nextFlush)
         } catch {
-            // The log directory is about to go offline. Until then, the replica must not report the offset as durable.
+            // This error will take the log directory offline. Until then, the replica must not report the new log start
+            // offset as durable.
             flushState.logStartChanges.append((.max, previous))
             throw error
         }
@@ -158,8 +163,8 @@ extension PartitionLog {
         flushState.logStartChanges.append((write, previous))
     }
 
-    /// Advances the start offset of a complete copy of `source` to the start offset of `source`. Returns true if the
-    /// offset has advanced. The next flush makes the new offset durable.
+    /// Advances this log's start offset to the start offset of `source`. This log must be a complete copy of `source`.
+    /// Returns true if the offset has advanced. The next flush makes the new offset durable.
     public func inheritStartOffset(of source: PartitionLog) throws(LogError) -> Bool {
         guard try advanceLogStart(to: source.earliestOffset) else { return false }
         local.manifest.edit { $0.startOffset = earliestOffset }
@@ -180,19 +185,20 @@ extension PartitionLog {
             }
     }
 
-    /// The end offset of the last batch that this replica has copied from another log together with an offset gap. The
-    /// gap lies either directly before that batch or inside that batch.
+    /// The end offset of the last batch with an offset gap that this replica has copied from another log. The gap lies
+    /// either directly before that batch or inside that batch.
     public var copiedGapEnd: Offset { local.manifest.head.gapEnd }
 
-    /// True if the log may lack tombstones or transaction markers that the leader's compaction had already removed
-    /// (decision 0350). Emptying the log clears the value.
+    /// True if the log may lack tombstones or transaction markers, because the leader's compaction removed them before
+    /// this replica fetched them (decision 0350). Emptying the log clears the value.
     public var needsRebuild: Bool { local.manifest.head.needsRebuild }
 
     /// Durably sets `needsRebuild`. Blocks briefly on disk I/O.
     public func setNeedsRebuild(_ needsRebuild: Bool) throws(LogError) {
         guard self.needsRebuild != needsRebuild else { return }
         local.manifest.edit { $0.needsRebuild = needsRebuild }
-        // If this write is postponed, the value still becomes durable with the write that records the offset gap.
+        // A full disk can postpone this write. The value is still stored in time, because the manifest is written again
+        // when the follower appends the batch after the offset gap that compaction has left.
         if isOnDisk { try local.storeManifestIfPossible(by: .now) }
     }
 
@@ -201,9 +207,9 @@ extension PartitionLog {
 
     /// Permits an offset gap before the batch that ends at `end`. Call this before the batch is written.
     ///
-    /// The manifest file records that the gap is valid, and the flush of the batch makes that record durable. For a
-    /// log's first gap, this method syncs the manifest at once, which blocks on disk I/O. If a manifest records no gap,
-    /// recovery can therefore treat every gap as damage.
+    /// This method marks the gap as valid in the manifest file, and the flush of the batch makes that change durable.
+    /// For a log's first gap, this method syncs the manifest at once, which blocks on disk I/O. If a manifest lists no
+    /// gap, recovery can therefore treat every gap as damage.
     func permitGap(beforeBatchEndingAt end: Offset) throws(LogError) {
         try ensureFilesExist()
         let previous = local.manifest.head.gapEnd
@@ -226,8 +232,9 @@ extension PartitionLog {
         }
     }
 
-    /// Makes sure that recovery can distinguish a valid gap before a new segment at `base` from the lost end of the
-    /// previous segment. This blocks on disk I/O only for a gap, or if the log rolls before its first flush or after a
+    /// Stores the manifest, if necessary, before the log rolls to a new segment at `base`. Recovery needs the manifest
+    /// to distinguish a valid offset gap before the new segment from lost batches at the end of the previous segment.
+    /// This method blocks on disk I/O only if there is a gap, or if the log rolls before its first flush or after a
     /// truncation.
     func storeManifestBeforeRoll(to base: Offset) throws(LogError) {
         let head = local.manifest.head

@@ -114,8 +114,9 @@ extension PartitionLog {
         throw .file(FileError(.failed, operation: "stat", path: active.path(.log), reason: reason))
     }
 
-    /// Marks the log as unreliable if the replay of the producer state has skipped missing records, and the log has
-    /// transactional producers. The state of the transactions is then unreliable, so a follower rebuilds its log.
+    /// Marks the log as unreliable if it has transactional producers and its producer state was replayed across a range
+    /// of missing records. The state of the transactions may then be wrong. A follower rebuilds a log that has this
+    /// mark.
     ///
     /// - Parameter limit: The highest offset from which the replay was allowed to start.
     func markIfTransactionsAreUnknown(snapshotLimit limit: Offset) throws(LogError) {

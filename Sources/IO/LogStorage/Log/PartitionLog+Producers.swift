@@ -40,8 +40,8 @@ extension PartitionLog {
 
     /// Returns the aborted transactions that a `read_committed` fetch of `from..<end` must include.
     ///
-    /// - Throws: `missingRecords` if the marker of a transaction in that range may be missing, or while the log
-    ///   `lacksProducerState`. `corruptBatch` if the marker may be corrupt.
+    /// - Throws: `missingRecords` if the marker of a transaction in that range may be missing, or while
+    ///   `lacksProducerState` is true. `corruptBatch` if such a marker may be corrupt.
     public func abortedTransactions(
         from: Offset, to end: Offset
     ) throws(LogError) -> [AbortedTransaction] {
@@ -117,7 +117,8 @@ extension PartitionLog {
         precondition(
             producers.mapEndOffset == end, "the producer state must be at the log end offset")
         flushState.bytesSinceSnapshot = 0
-        // Take no snapshot while the log has corrupt batches, because the producer state does not include them.
+        // Take no snapshot while the log has corrupt batches, because the producer state lacks the updates from these
+        // batches.
         guard snapshots.last ?? .none < end, !lacksProducerState,
             !health.damagedRanges.contains(where: { $0.cause == .corrupt })
         else { return }
@@ -272,13 +273,14 @@ extension PartitionLog {
         }
     }
 
-    /// Adds the producers whose batches `source` has deleted to this log, which must be a complete copy of `source`.
-    /// Blocks briefly on disk I/O if such producers exist.
+    /// Copies the state of the producers whose batches have already been deleted from `source`, and adds that state to
+    /// this log. This log must be a complete copy of `source`. Blocks briefly on disk I/O if such producers exist.
     public func inheritProducers(of source: PartitionLog, now: Timestamp) throws(LogError) {
         guard isOnDisk, !lacksProducerState, let inherited = source.producers,
             producers?.inheritProducers(of: inherited, below: source.logStartOffset) == true
         else { return }
-        // Recovery may replay the whole active segment, so the snapshot before that segment must have these producers.
+        // Recovery may rebuild the producer state from the snapshot at the start of the active segment. That snapshot
+        // must therefore include the inherited producers.
         let base = active.baseOffset
         var table = try producerState(before: active, now: now)
         table.moveEndOffset(at: base)

@@ -68,7 +68,8 @@ extension PartitionLog {
         let next = Segment(
             at: base, in: directory, on: fileSystem, isOnDisk: false, now: now)
         if base > logEndOffset {
-            // Even an empty segment needs its file, whose name records where the gap starts.
+            // Create the old segment's file even if that segment is empty. The file's name then shows the offset at
+            // which the offset gap starts.
             try createSegmentFile(closed)
             // Sync the earlier batches before the manifest records the offset gap as valid. Recovery could otherwise
             // mistake their loss for a part of the gap.

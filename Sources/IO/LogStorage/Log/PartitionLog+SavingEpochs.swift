@@ -3,15 +3,16 @@ public import Model
 internal import Ports
 internal import Records
 
-/// Appends to a log whose leader epoch checkpoint must match its batches whenever the process ends (decision 0508). The
-/// metadata log needs this guarantee, because Apache Kafka opens that log before the `KafkaGuard` subdirectory stops
-/// Kafka's startup.
+/// The methods that append to a log whose leader epoch checkpoint must match its batches even after a crash (decision
+/// 0508). The metadata log needs this guarantee. The `KafkaGuard` subdirectory makes Apache Kafka's startup fail, but
+/// only after Kafka has already opened the metadata log.
 extension PartitionLog {
-    /// Like `append(replicated:now:)`, but first replaces the leader epoch checkpoint if that file would not describe
-    /// the new batches. The next checkpoint syncs the file. A sync in this method would block the Raft driver, and
-    /// would prevent elections on slow disks.
+    /// Like `append(replicated:now:)`, but first rewrites the leader epoch checkpoint file if it lacks the epochs of
+    /// the new batches. That file is synced later, with the log's next recovery point checkpoint. A sync in this method
+    /// would block the Raft driver, and would prevent elections on slow disks.
     ///
-    /// A crash can leave entries at or beyond the log end offset. Kafka and Martlet remove such entries at startup.
+    /// A crash can leave epoch entries at or beyond the log end offset. Kafka and Martlet remove such entries at
+    /// startup.
     public func appendAfterSavingEpochs(
         replicated bytes: SharedBytes, now: Timestamp
     ) throws(LogError) -> AppendResult? {
@@ -24,8 +25,8 @@ extension PartitionLog {
             try ensureFilesExist()
             let file = LeaderEpochFile(in: directory, on: fileSystem)
             if try file.file.read() != LeaderEpochFile.render(next.entries) {
-                // Mark the epochs as changed until a checkpoint syncs the file. If this append fails, the next append
-                // then checks the file again.
+                // Mark the epochs as changed until the leader epoch file has been synced. If this append fails, the
+                // next append then compares the file with the epochs again.
                 flushState.epochsChanged += 1
                 try onDisk { () throws(FileError) in try file.write(next.entries, isDurable: false)
                 }

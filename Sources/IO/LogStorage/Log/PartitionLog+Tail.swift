@@ -9,7 +9,8 @@ extension PartitionLog {
     /// True if the active segment's file may lack the newest batches.
     public var hasTail: Bool { active.buffered != nil }
 
-    /// True if the end of the process could lose batches, because they are neither in a file nor durable.
+    /// True if a crash of the process could lose batches, because they are only in memory and the journal has not made
+    /// them durable.
     public var hasUncommittedTail: Bool { hasTail && durableOffset < logEndOffset }
 
     /// True if the owner must flush the log at once, so that its in-memory tail does not reach its size limit.

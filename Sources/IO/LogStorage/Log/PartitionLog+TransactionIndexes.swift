@@ -50,7 +50,8 @@ extension PartitionLog {
         return table
     }
 
-    /// Sets the `firstUndecidedOffset` of each corrupt range from the transactions that are open at its start.
+    /// Sets the `firstUndecidedOffset` of each corrupt range. The value is the first offset of the oldest transaction
+    /// that is open at the start of the range, or the range's start offset if no transaction is open.
     func findUndecidedOffsets(now: Timestamp) throws(LogError) {
         for segment in segments {
             for (index, damage) in segment.damage.enumerated() {
@@ -61,7 +62,8 @@ extension PartitionLog {
         }
     }
 
-    /// Rebuilds the state that recovery has derived without the corrupt batches of a segment. Blocks on disk I/O.
+    /// Rebuilds the producer state and the transaction indexes after a segment was repaired. Recovery had computed them
+    /// without that segment's corrupt batches. Blocks on disk I/O.
     func restoreProducers(afterRepairing repaired: Segment, now: Timestamp) throws(LogError) {
         guard configuration.tracksProducers else { return }
         try rebuildTransactionIndexes(now: now) {

@@ -109,8 +109,8 @@ extension PartitionLog {
         try endCleaning()
         try completePendingRenames()
         let wasOnDisk = isOnDisk
-        // The old segments are removed before the manifest names the new start, so that a crash leaves a prefix of the
-        // old log or the new log.
+        // Remove the old segments before the manifest gets the new start offset. A crash then leaves either a prefix of
+        // the old log, or the new empty log.
         if segments.contains(where: \.isOnDisk) {
             try withdrawClaims(after: LogSpan(emptyAt: segments[0].baseOffset), lowersStart: false)
             for old in segments.reversed() where old.isOnDisk {
@@ -140,7 +140,7 @@ extension PartitionLog {
         try removeSnapshots()
         producers?.truncateFully(at: offset)
         if wasOnDisk { try local.storeWithdrawal(by: .now) }
-        // The name of the empty segment preserves the start offset for Apache Kafka.
+        // Create the empty segment's file, because Apache Kafka derives the log start offset from that file's name.
         if wasOnDisk || offset > .zero { try createFiles() }
         if !isDirectoryDurable { (durableOffset, recoveryPoint) = (.zero, .zero) }
         guard isOnDisk, isDirectoryDurable else { return }
@@ -148,8 +148,8 @@ extension PartitionLog {
         try syncDirectory()
     }
 
-    /// Durably records in the manifest file that nothing after `span` is synced, unless `prepareTruncation` has already
-    /// done so. Blocks on disk I/O.
+    /// Durably records in the manifest file that the batches after `span` no longer count as synced, so that a
+    /// truncation may remove them. Skips the write if `prepareTruncation` has already made it. Blocks on disk I/O.
     private func withdrawClaims(
         after span: LogSpan, lowersStart: Bool, by deadline: ManifestFile.Deadline = .now
     ) throws(LogError) {

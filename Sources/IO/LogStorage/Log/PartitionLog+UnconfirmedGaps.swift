@@ -7,7 +7,8 @@ extension PartitionLog {
     /// True until `confirmGaps` is called. Reading this value does not examine the segments.
     public var needsGapConfirmation: Bool { local.unconfirmedOffsets != nil }
 
-    /// The value of `health.unconfirmedGaps`.
+    /// The offset gaps that may be lost segments, because the log was opened without a manifest and no other replica
+    /// has confirmed the gaps yet. `health.unconfirmedGaps` reports this value.
     var unconfirmedGaps: [Range<Offset>] {
         guard let offsets = local.unconfirmedOffsets else { return [] }
         var gaps: [Range<Offset>] = []
@@ -29,15 +30,17 @@ extension PartitionLog {
         return gaps
     }
 
-    /// Records that the remaining gaps are valid, so that they no longer count as possibly lost segments.
+    /// Records that all unconfirmed offset gaps of the log are valid, so that they no longer count as possibly lost
+    /// segments.
     public func confirmGaps() throws(LogError) {
         guard needsGapConfirmation else { return }
         local.unconfirmedOffsets = nil
         if isOnDisk { try local.storeManifestIfPossible(by: .nextCheckpoint) }
     }
 
-    /// Marks the unconfirmed gap that ends with `offsets` as missing records, because another replica has records
-    /// there. Does nothing if the log no longer has that gap. Blocks on disk I/O.
+    /// Marks an unconfirmed offset gap as missing records, because another replica has records in that gap. The gap is
+    /// identified by its end, which must equal the end of `offsets`. Does nothing if the log no longer has that gap.
+    /// Blocks on disk I/O.
     public func markMissing(_ offsets: Range<Offset>, now: Timestamp) throws(LogError) {
         try checkOpen()
         guard let gap = unconfirmedGaps.first(where: { $0.upperBound == offsets.upperBound }) else {

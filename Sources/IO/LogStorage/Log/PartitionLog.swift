@@ -172,8 +172,8 @@ public final class PartitionLog {
         if !isRecoveryPointLowered { local.manifest.edit { $0.isRecoveryPointStale = false } }
     }
 
-    /// Returns the recovery point for a checkpoint write. Until the write completes, the log assumes that the file may
-    /// contain either this value or the previous value.
+    /// Returns the recovery point that the caller is about to write to the checkpoint file. Until that write completes,
+    /// the log assumes that the file may contain either this value or the previous value.
     public func beginRecoveryPointCheckpoint() -> Offset {
         let lowest = min(minCheckpointedRecoveryPoint, recoveryPoint)
         checkpointedRecoveryPoints = lowest...max(maxCheckpointedRecoveryPoint, recoveryPoint)

@@ -30,7 +30,7 @@ final class LocalLog {
     var unconfirmedOffsets: Range<Offset>? {
         didSet { manifest.edit { $0.unconfirmedOffsets = unconfirmedOffsets } }
     }
-    /// The ranges that the scrubber checks or repairs.
+    /// The corrupt offset ranges that the background log scrubber is checking or repairing.
     var corruptRanges: [CorruptRange] = []
     /// True if a rebuild of the log is to repair the `corruptRanges`.
     var isRepairedByRebuild = false
@@ -44,7 +44,8 @@ final class LocalLog {
         syncedSpan = LogSpan(emptyAt: .zero)
     }
 
-    /// True if the segment files have bytes beyond `syncedSpan`, or if a later segment has been started.
+    /// True if the log has grown beyond the part that is synced (`syncedSpan`), either by more bytes or by a new
+    /// segment.
     var hasUnclaimedBytes: Bool { syncedSpan.end.precedes(active.spans.end) }
 
     /// Returns the index of the last segment whose base offset is at or below `offset`, or 0 if there is none.
@@ -53,7 +54,7 @@ final class LocalLog {
         return max(0, segments.firstIndexAfter { $0.baseOffset > offset } - 1)
     }
 
-    /// Returns the spans that end after `start` and before `end`.
+    /// Returns the runs of batches (`LogSpan`) whose end lies after `start` and before `end`.
     func spans(after start: LogPoint?, before end: LogPoint) -> [LogSpan] {
         segments[segmentIndex(for: start?.segment ?? .zero)...].flatMap { segment in
             segment.listedSpans.filter { start?.precedes($0.end) != false && $0.end.precedes(end) }
@@ -67,8 +68,8 @@ final class LocalLog {
         manifest.claim(upTo: syncedSpan) { spans(after: $0, before: syncedSpan.end) }
     }
 
-    /// Writes the manifest file's head, with the current synced position and all pending edits. Returns the sequence
-    /// number of the write.
+    /// Writes the fixed-size first part (the head) of the manifest file, with the log's current synced position and all
+    /// pending edits. Returns the sequence number of the write.
     @discardableResult
     func storeManifest(by deadline: ManifestFile.Deadline) throws(LogError) -> UInt64 {
         try manifest.store(by: deadline, claim: claim)
@@ -90,7 +91,8 @@ final class LocalLog {
     /// store the manifest itself.
     func deferManifestWrite() -> Bool { manifest.deferStore(claim: claim) }
 
-    /// Writes the parts of the manifest that the next flush must sync, as far as the disk has space for them.
+    /// Writes the manifest's head, and a new manifest body if necessary, so that the next flush can sync them. If the
+    /// disk is full, this method skips the writes instead of throwing.
     func prepareManifest() throws(LogError) {
         guard try storeManifestIfPossible(by: .nextCheckpoint) != nil else { return }
         let end = active.spans.end
@@ -116,8 +118,8 @@ final class LocalLog {
     /// - Parameter offsets: The offsets of the segments whose files have changed, if any.
     func spansChanged(in offsets: Range<Offset>? = nil) {
         if offsets?.contains(syncedSpan.end.segment) == true {
-            // Move the synced point past the changed segments. Each of them was either synced completely, or has no
-            // bytes beyond the previous claim.
+            // Move the synced position past the changed segments. That is safe because each changed segment either was
+            // synced completely, or has no bytes beyond the position that was already recorded as synced.
             let later = segments.first { $0.baseOffset > syncedSpan.end.segment && !$0.isMissing }
             syncedSpan = later.map { LogSpan(emptyAt: $0.baseOffset) } ?? active.spans.last
         }
@@ -133,8 +135,9 @@ final class LocalLog {
 
     // MARK: Withdrawing
 
-    /// Records in the manifest that nothing after `span` is synced, and increments the log's generation, which cancels
-    /// the log's journal entries. Both changes must be durable before a truncation.
+    /// Records in the manifest that the batches after `span` no longer count as synced. Also increments the manifest's
+    /// `generation`, which invalidates the log's existing journal entries. Both changes must be durable before a
+    /// truncation.
     ///
     /// - Parameter oldEnd: The log end offset before the truncation.
     func withdraw(after span: LogSpan, oldEnd: Offset, by deadline: ManifestFile.Deadline = .now)

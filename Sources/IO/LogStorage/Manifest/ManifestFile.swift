@@ -42,12 +42,13 @@ final class ManifestFile: Sendable {
         /// The manifest head that is in the file, in both copies of its `ProtectedBlock`, or nil if the head must be
         /// written.
         var storedHead: ManifestHead?
-        /// The number of the last write. It is also the sequence number of the protected block.
+        /// The sequence number of the last write to the manifest file. The `ProtectedBlock` that holds the manifest
+        /// head uses the same sequence number.
         var written: UInt64 = 0
         var synced: UInt64 = 0
-        /// The number of the last write that the next flush must sync.
+        /// The sequence number of the last manifest write that the next flush must sync.
         var urgent: UInt64 = 0
-        /// The number of the write that created the file.
+        /// The sequence number of the write that created the manifest file.
         var created: UInt64 = 0
         /// The bytes of the file that a new manifest body must not overwrite, because the head on disk may still refer
         /// to an older body there. `since` is the number of the write that last pointed the head to another body.
@@ -79,7 +80,8 @@ final class ManifestFile: Sendable {
     private let directory: String
     private let fileSystem: any FileSystem
     private let state: Mutex<State>
-    /// The lock that orders the writes of the file. It is acquired before `state`, and is never held during a sync.
+    /// The lock that serializes the writes to the manifest file. This lock is acquired before the lock of `state`, and
+    /// is never held during a sync.
     private let fileLock = Mutex(())
 
     /// Creates the manifest of an empty log without any I/O.
@@ -93,7 +95,7 @@ final class ManifestFile: Sendable {
     var head: ManifestHead { state.withLock { $0.manifest.head } }
     var manifest: LogManifest { state.withLock { $0.manifest } }
 
-    /// The number of the last write that is durable.
+    /// The sequence number of the last manifest write that is durable.
     var syncedWrite: UInt64 { state.withLock { $0.synced } }
 
     /// True if the next flush must sync the file.
@@ -162,7 +164,8 @@ final class ManifestFile: Sendable {
         withFileLock { $0.forgetFile() }
     }
 
-    /// Runs `body` while no other thread writes the file, and cancels the deferred write.
+    /// Runs `body` while no other thread writes the manifest file. Also cancels the write that `deferStore` has
+    /// prepared, if there is such a write.
     private func withFileLock<Value: Sendable, Failure: Error>(
         _ body: (inout State) throws(Failure) -> Value
     ) throws(Failure) -> Value {
@@ -190,8 +193,8 @@ final class ManifestFile: Sendable {
         state.withLock { change(&$0.manifest) }
     }
 
-    /// Updates the manifest with `claim`, and writes the manifest head if it has changed. Returns the number of the
-    /// write that stores the head.
+    /// Calls `claim` to update the manifest, and writes the manifest head if it has changed. Returns the sequence
+    /// number of the write that stores the head.
     ///
     /// - Parameter claim: Adds the synced batches to the manifest. The closure runs again if the file was removed and
     ///   must be created.
@@ -244,7 +247,8 @@ final class ManifestFile: Sendable {
         }
     }
 
-    /// Cancels the deferred write, and permits no further deferred write. Call this before the log loses its path.
+    /// Cancels the manifest write that `deferStore` has prepared, and prevents further deferred writes. Call this
+    /// before the log is closed or its directory is renamed.
     func endDeferredWrites() { withFileLock { $0.allowsDeferredWrites = false } }
 
     private func writeHead(_ state: inout State) throws(LogError) {
@@ -305,10 +309,10 @@ final class ManifestFile: Sendable {
     /// Records that a sync of only the manifest file has completed `request`.
     func headSynced(_ request: SyncRequest) { state.withLock { $0.didSync(request.write) } }
 
-    /// Records that a flush has synced the segments and `request`. If the flush has synced a new manifest body, the
-    /// manifest switches to that body.
+    /// Records that a flush has synced the segments and the manifest writes in `request`. If these writes include a new
+    /// manifest body (the list of older batches), the manifest head in memory now refers to that body.
     ///
-    /// - Parameter claim: Adds the synced batches to the manifest after such a switch.
+    /// - Parameter claim: Adds the synced batches to the manifest after the body has been replaced.
     func syncCompleted(_ request: SyncRequest, claim: (inout LogManifest) -> Void) {
         let hasPendingBody = state.withLock { state in
             state.didSync(request.write)
@@ -329,8 +333,9 @@ final class ManifestFile: Sendable {
 
     // MARK: Writing the body
 
-    /// Writes a new manifest body if the stored body is outdated, or if the fixed-size head has no space for more spans
-    /// (`isHeadFull`). The next flush syncs the body.
+    /// Writes a new manifest body, which is the part of the file that lists the older batches. Does nothing unless the
+    /// stored body is outdated, or the fixed-size head has no space to list more batches (`isHeadFull`). The next flush
+    /// syncs the body.
     func prepareBody(isHeadFull: Bool, _ spans: () -> [LogSpan]) throws(LogError) {
         try withFileLock { state throws(LogError) in
             guard state.exists, state.pending == nil, state.needsBody || isHeadFull else { return }
@@ -346,9 +351,10 @@ final class ManifestFile: Sendable {
         }
     }
 
-    /// Abandons a new manifest body that has not been synced yet, because the segments have changed.
+    /// Discards a new manifest body (the list of older batches) that has been written but not synced. Call this when
+    /// the segments have changed.
     ///
-    /// - Parameter isOutdated: True if the stored body must be replaced too.
+    /// - Parameter isOutdated: True if the body that is currently in use is outdated too, and must be replaced.
     func abandonBody(isOutdated: Bool = false) {
         state.withLock { state in
             state.pending = nil
@@ -378,7 +384,8 @@ final class ManifestFile: Sendable {
         try sync()
     }
 
-    /// Records that a segment swap was completed or reverted. The next flush lists the segments in the manifest again.
+    /// Records that the replacement of segments that `beginSwap` started was completed or reverted. The next flush
+    /// lists these segments in the manifest again.
     func endSwap() {
         state.withLock { state in
             guard state.isSwapping else { return }

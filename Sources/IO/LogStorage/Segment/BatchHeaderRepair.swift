@@ -28,7 +28,8 @@ struct BatchHeaderRepair {
             bytes.overwrite(value, at: 0)
         }
 
-        /// True if the patch comes from a search for a flipped bit. Otherwise the batch passes its CRC check unchanged.
+        /// True if the patch comes from a search for a flipped bit. False if the patch changes a field that the CRC
+        /// does not cover, so that the batch passes its CRC check even without the patch.
         var isGuess: Bool {
             ![Field.baseOffset, Field.partitionLeaderEpoch, Field.magic].contains(position)
         }
@@ -43,8 +44,8 @@ struct BatchHeaderRepair {
 
         /// Applies the patch to the segment file and syncs the file.
         ///
-        /// If the sync fails, this method restores the corrupt bytes. Otherwise the page cache would keep the patch and
-        /// hide the corruption that remains on the disk, so a restarted broker would not repair the batch again.
+        /// If the sync fails, this method writes the corrupt bytes back. Otherwise the page cache would keep the patch
+        /// and hide the corruption that remains on the disk, so a restarted broker would not repair the batch again.
         func write(to file: any File) throws(LogError) {
             let start = Int64(batch.lowerBound + position)
             let corruptBytes = try file.readExactly(at: start, count: bytes.count)
@@ -144,7 +145,8 @@ struct BatchHeaderRepair {
         return nil
     }
 
-    /// Repairs a header that cannot be decoded although its CRC is valid.
+    /// Returns the patch for a header that cannot be decoded although the batch's CRC is valid. The patch corrects the
+    /// magic byte or a flipped bit in the base offset, because the CRC covers neither field.
     private func uncoveredFieldPatch(_ header: SharedBytes, _ range: Range<Int>) -> Patch? {
         guard header[Field.magic] == 2 else { return Patch(range, at: Field.magic, UInt8(2)) }
         let difference = header.integer(at: Field.baseOffset) ^ expectedOffset.rawValue

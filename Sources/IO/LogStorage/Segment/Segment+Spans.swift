@@ -41,8 +41,9 @@ extension Segment {
         }
     }
 
-    /// Returns the headers from the last offset index entry below `offset` up to the first batch that starts at or
-    /// above `offset`. Ends early at an invalid header. Returns no headers for a segment with known damage.
+    /// Returns the batch headers around `offset`. The list starts at the last offset index entry below `offset`, and
+    /// ends with the first batch that starts at or above `offset`, or before an invalid header. The list is empty for a
+    /// segment with known damage.
     func headers(around offset: Offset) throws(LogError) -> [RecordBatchHeader] {
         guard size > 0, damage.isEmpty else { return [] }
         let below = min(offset, nextOffset) - 1
@@ -88,8 +89,8 @@ extension Segment {
     }
 
     /// Like `position(of:)`, but throws if a corrupt base offset has led the search to the wrong batch. This check is
-    /// possible only where the manifest records consecutive offsets. The batch is also compared with its successor,
-    /// unless the successor starts at `bound`.
+    /// possible only where the manifest lists the batches as consecutive. The check also compares the offsets of the
+    /// found batch with the next batch, unless the next batch starts at `bound`.
     func verifiedPosition(of offset: Offset, below bound: Offset) throws(LogError) -> Int {
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
         let position = try position(of: offset)
@@ -133,7 +134,8 @@ extension Segment {
         var point = LogPoint(segment: baseOffset, position: position, offset: offset)
         point.offset = min(offset, try header(at: position)?.baseOffset ?? offset)
         guard span.epoch == nil else { return point }
-        // The log must end with the preceding batch, because a restart could not restore a log end offset within a gap.
+        // An offset gap may precede the first removed batch. End the log at the end offset of the last remaining batch,
+        // because a restart could not restore a log end offset that lies within a gap.
         let start = max(
             try offsetIndex.floor(position: position - 1)?.position ?? 0, span.start.position)
         var scanner = BatchScanner(

@@ -24,8 +24,8 @@ final class Segment {
 
     /// The size in bytes of the valid batches in the file and the in-memory tail.
     var size = 0
-    /// The number of bytes that the file had when this process loaded the log. Another program may have changed these
-    /// bytes in the page cache, or may have read them from a damaged disk.
+    /// The size of the segment file when this process loaded the log. The page cache's copy of these bytes counts as
+    /// unverified, because another program may have changed the bytes or may have read them from a damaged disk.
     var inheritedSize = 0
     /// The offset after the last batch. For a sealed segment, the base offset of the next segment.
     var nextOffset: Offset
@@ -47,7 +47,8 @@ final class Segment {
     /// The largest timestamp of the first batch, once known.
     var firstTimestamp: Timestamp?
 
-    /// The description of the batches for the manifest.
+    /// The segment's batches, summarized as runs of batches (`LogSpan`) in the form that the log's manifest file
+    /// stores.
     var spans: SegmentSpans
     /// The start positions of the spans with offset gaps whose digests a read has already verified.
     var verifiedSpans: Set<Int> = []

@@ -12,14 +12,16 @@ public final class TailBudget: Sendable {
     public let limit: Int
     private let path: String
     private let fileSystem: any FileSystem
-    /// Called before the disk space is released, to stop other writers from using it.
+    /// Called before the reserved disk space is released, so that the caller can keep other writers from using that
+    /// space.
     private let releasing: @Sendable () -> Void
     private let used = Atomic(0)
     private let isAllocated = Atomic(false)
     /// The disk space in bytes that the placeholder file reserves. The lock also orders the changes of that file.
     private let heldBytes: Mutex<Int64>
 
-    /// Adopts the file at `path`, if a previous process has left it. Allocates nothing.
+    /// Creates the budget without allocating disk space. If a previous process has left the file at `path`, the budget
+    /// takes over the disk space that this file reserves.
     public init(
         limit: Int, reservedIn path: String, on fileSystem: any FileSystem,
         releasing: @escaping @Sendable () -> Void

@@ -28,11 +28,12 @@ extension SetAsideStore {
         return entries
     }
 
-    /// Moves the deleted log at `source` into the store if it is the old log of a rebuild. Returns the new entry, or
-    /// nil for any other deleted log. A process that stops during the swap or just after it leaves such an old log.
+    /// Moves the deleted log at `source` into the set-aside store if a log that was rebuilt from the leader has
+    /// replaced it. Such a deleted log remains if the process stops during or just after the replacement. Returns the
+    /// store's new entry, or nil for any other deleted log.
     ///
-    /// The name of the old log has the ID of its replacement, which can be in any log directory. The replacement's
-    /// manifest distinguishes a rebuild from a move.
+    /// The deleted log's directory name contains the ID of the new log, which can be in any log directory. The new
+    /// log's manifest shows whether that log was rebuilt or only moved between log directories.
     public func moveInIfRebuilt(
         logAt source: String, _ evidence: SwapEvidence, now: Timestamp, uniqueID: () -> UInt64,
         reportRemoval: (DecidedRemoval) -> Void

@@ -38,8 +38,8 @@ package struct PartitionCopy {
         }
     }
 
-    /// The properties of the topic that decide whether the mirror may continue after the source cluster has deleted or
-    /// compacted records that were not copied.
+    /// The topic properties that determine whether the mirror may continue after an offset gap. Such a gap arises if
+    /// the source cluster deletes or compacts records before the mirror has copied them.
     package struct GapRules {
         /// The topic's `delete.retention.ms`.
         package var tombstoneRetention: Duration

@@ -5,9 +5,9 @@ package import Records
 /// The check that a mirror has missed no tombstone in a partition. The check runs after the mirror has read offset gaps
 /// that compaction left in the source (docs/design/mirror.md).
 ///
-/// The check reads the local log and the source cluster's log side by side, and tracks the local values that the source
-/// lacks. If a tracked value remains in `LatestValues`, the source has removed a tombstone before the mirror copied
-/// that tombstone. The result does not depend on `delete.retention.ms`.
+/// The check reads the local log and the source cluster's log side by side, and tracks the local records that the
+/// source lacks. If no later local record has the key of such a record, the source has removed that key's tombstone
+/// before the mirror copied it. The result does not depend on `delete.retention.ms`.
 package struct TombstoneCheck {
     package enum Verdict: Equatable {
         case pending

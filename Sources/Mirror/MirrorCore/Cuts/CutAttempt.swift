@@ -14,7 +14,7 @@ package struct CutAttempt {
         /// The group offsets that were read from each partition of `__consumer_offsets`. `isComplete` is false if a
         /// partition is missing or outdated.
         case snapshots([TopicPartition: OffsetsSnapshot], isComplete: Bool)
-        /// The group offsets that were fetched from the group coordinators, because the mirror may not read
+        /// The group offsets that were fetched from the group coordinators, because the mirror is not permitted to read
         /// `__consumer_offsets`.
         case fetched([GroupPartition: GroupOffset])
     }
@@ -42,8 +42,9 @@ package struct CutAttempt {
     /// True if the requests for the high watermarks were pipelined. Their order of execution then rests on an
     /// assumption about the network delay to the source cluster's brokers (see `PipelinedReadings`).
     package var assumesLinkDelay = false
-    /// The last high watermarks before an earlier confirmation of the topology, on which this attempt relies. The value
-    /// is nil if the source's brokers confirm the topology after this attempt's own readings.
+    /// The source's high watermarks from just before all its brokers last confirmed the topology (the partitions and
+    /// their leaders). This attempt relies on that earlier confirmation. The value is nil if the brokers confirm the
+    /// topology again after this attempt has read the high watermarks.
     package var confirmedHighWatermarks: [TopicPartition: Offset]?
 
     package init(
@@ -83,9 +84,11 @@ package struct CutAttempt {
                 highWatermarks: highWatermarks))
     }
 
-    /// Returns true if the source's brokers must confirm the topology after the readings.
+    /// Returns true if all source brokers must confirm the topology (the partitions and their leaders) after this
+    /// attempt has read the high watermarks.
     ///
-    /// A lagging copy always needs the confirmation, because the records that it lacks may have a first transaction.
+    /// The result is always true if the mirror lags in a partition, because the records that have not been copied yet
+    /// may contain that partition's first transaction.
     package func needsConfirmation(progress: [TopicPartition: CopyProgress]) -> Bool {
         confirmedHighWatermarks == nil
             || progress.contains {
@@ -94,8 +97,9 @@ package struct CutAttempt {
             }
     }
 
-    /// Returns true if a partition may have a transaction that had not ended before the last confirmation of the
-    /// topology. Such a transaction may also have written to a new partition, or to a new leader.
+    /// Returns true if a partition may have a transaction that had not ended when the source's brokers last confirmed
+    /// the topology (the partitions and their leaders). Such a transaction may also have written to a new partition, or
+    /// to a new leader.
     private func hasUnconfirmedTransactions(in partition: TopicPartition, _ copy: CopyProgress)
         -> Bool
     {

@@ -11,7 +11,7 @@ package import Model
 /// stored in the metadata. The history is not persistent. A new coordinator starts without attempts, and the stored
 /// cuts remain valid.
 package struct CutHistory {
-    /// The `CutAttempt` from which a partition's newest failover cut was computed.
+    /// The sequence number and the time of the `CutAttempt` from which a partition's newest failover cut was computed.
     struct Completion {
         /// The sequence number of the last `CutAttempt` whose high watermarks were used for the failover cut. The next
         /// cut is computed from later attempts, so that it includes every transaction of this cut.
@@ -116,8 +116,8 @@ package struct CutHistory {
         for partition in cut.dataEnds.keys { descriptions[partition] = nil }
     }
 
-    /// Advances the time of the stored failover cuts of `topics` to `time`, because the source cluster's partitions had
-    /// not changed until then.
+    /// Records that the stored failover cuts of `topics` are still current at `time`, because the source cluster's
+    /// partitions had not changed until then.
     package mutating func recordUnchanged(of topics: [MirroredTopic], until time: Timestamp) {
         let ids = Set(topics.map(\.id))
         for (key, completion) in completions where ids.contains(key.topicID) {

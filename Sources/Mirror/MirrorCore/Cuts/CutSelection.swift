@@ -183,8 +183,8 @@ package struct CutSelection {
         let last = members.compactMap { history.completions[$0.key]?.number }.max() ?? 0
         let offsetsPartitions = group.producers.isEmpty ? [] : offsetsPartitions(of: group)
         var obstacle: Obstacle?
-        // The consecutive attempts whose high watermarks have been copied. A failover cut that starts at the first of
-        // these attempts also uses the high watermarks of the later attempts.
+        // The range of consecutive attempts for which the mirror has copied the partitions up to the high watermarks. A
+        // failover cut from the first of these attempts also uses the high watermarks of the later attempts.
         var window: (indexes: Range<Int>, partitions: [TopicPartition])?
         var startCount = 0
         for (index, attempt) in history.attempts.enumerated().reversed() {
@@ -206,8 +206,8 @@ package struct CutSelection {
             (window, startCount) = ((indexes, partitions), startCount + 1)
             if let undecided = addCut(of: partitions, attempts: indexes, producers: group.producers)
             {
-                // Report the undecided transaction of the newest attempt whose high watermarks have been copied. That
-                // reason replaces the report that the copies are behind a later attempt.
+                // These high watermarks do not determine a cut. If this is the newest attempt that the mirror has
+                // caught up with, report this reason instead of the mirror's lag behind a later attempt.
                 if startCount == 1 { obstacle = undecided }
                 continue
             }

@@ -30,7 +30,8 @@ package struct MirrorCut {
     /// The end offset of the last copied data batch, for each partition whose failover cut comes from the newest
     /// `CutAttempt`. That offset can lie beyond the cut.
     package var dataEnds: [TopicPartition: Offset] = [:]
-    /// The `CutAttempt` from which each partition's failover cut was computed.
+    /// For each partition, the sequence number and the time of the `CutAttempt` from which its failover cut was
+    /// computed.
     var attempts: [PartitionKey: CutHistory.Completion] = [:]
 
     package init() {}
@@ -38,7 +39,7 @@ package struct MirrorCut {
     /// Adds the failover cut of one partition.
     ///
     /// - Parameters:
-    ///   - transactions: The partition's transactions that the cut either includes or excludes.
+    ///   - transactions: All transactions of the partition that were considered for the cut.
     ///   - included: The transactions that the cut includes.
     mutating func add(
         _ partition: TopicPartition, offsets: (logStart: Offset, end: Offset),

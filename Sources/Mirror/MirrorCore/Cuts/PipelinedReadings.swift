@@ -68,8 +68,8 @@ package struct PipelinedReadings {
     }
 
     /// Returns the readings of the high watermarks that the source cluster has provably executed one after the other.
-    /// Each element also has the producers for which no transaction marker was being written between the previous
-    /// element's reading and its own reading.
+    /// Each element also lists the producers that had no transaction marker in flight, according to a request between
+    /// the previous reading and this reading.
     package func orderedReadings(shortestRoundTrip: Duration)
         -> [(
             highWatermarks: [TopicPartition: Offset],

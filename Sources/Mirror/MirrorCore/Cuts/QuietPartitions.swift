@@ -1,16 +1,17 @@
 package import BackupCore
 package import Model
 
-/// The rule that selects the partitions whose offsets the coordinator reads with an incremental fetch instead of
-/// ListOffsets (decision 0520).
+/// The rule that selects the source partitions whose offsets the mirror's coordinator reads with an incremental fetch
+/// instead of ListOffsets (decision 0520). The rule selects the *quiet* partitions, whose high watermark has not
+/// changed recently.
 ///
-/// A partition is *quiet* if its high watermark has not changed recently. An incremental fetch omits the unchanged
-/// partitions from the request and from the response, but returns a batch of a changed partition.
+/// An incremental fetch is cheap for unchanged partitions, because its request and its response omit them. For a
+/// changed partition, however, the response also contains a record batch.
 package struct QuietPartitions {
     /// The time after a change of its high watermark at which a partition becomes quiet.
     private static let quietPeriod = Duration.seconds(5)
-    /// The time after a failed fetch during which no partition is quiet. A source that throttles the mirror's fetches
-    /// therefore delays only a few attempts.
+    /// The time after a failed fetch during which the mirror reads the offsets of all partitions with ListOffsets. If
+    /// the source cluster throttles the mirror's fetches, only a few searches for a failover cut are therefore delayed.
     private static let failureBackoff = Duration.seconds(30)
 
     private struct Entry {
@@ -37,7 +38,8 @@ package struct QuietPartitions {
         return entry.highWatermark
     }
 
-    /// Records one reading of all high watermarks, and forgets the partitions that the reading lacks.
+    /// Stores the source cluster's latest high watermarks, and stops tracking the partitions that are not in
+    /// `highWatermarks`.
     package mutating func record(
         highWatermarks: [TopicPartition: Offset], in topology: ClusterTopology, now: Instant
     ) {

@@ -9,20 +9,22 @@ package import Model
 /// metadata between two polls. `CutAttempt.needsConfirmation` decides whether new failover offsets need a new
 /// confirmation.
 package struct TopologyCache {
-    /// The time that each partition of the source cluster adds to the interval between two polls.
+    /// The interval between two Metadata requests to a single source broker grows by this time for each partition of
+    /// the source cluster.
     private static let pollIntervalPerPartition = Duration.milliseconds(5)
-    /// The time that each partition of the source cluster adds to the interval between two confirmations, and the limit
-    /// of that interval.
+    /// The interval between two rounds of Metadata requests to all source brokers grows by this time for each partition
+    /// of the source cluster, up to `confirmationIntervalMax`.
     private static let confirmationIntervalPerPartition = Duration.milliseconds(2)
     private static let confirmationIntervalMax = Duration.seconds(2)
 
     private struct Confirmation {
         let topology: ClusterTopology
-        /// The source cluster's high watermarks, as last read before all its brokers returned `topology`.
+        /// The source cluster's high watermarks, which the mirror read just before all source brokers returned
+        /// `topology`.
         let highWatermarks: [TopicPartition: Offset]
         let time: Instant
-        /// The consumer group offsets that the mirror had fetched from the group coordinators before this confirmation,
-        /// or nil if the mirror reads `__consumer_offsets` instead.
+        /// The consumer group offsets that the mirror had fetched from the group coordinators before all source brokers
+        /// returned `topology`. The value is nil if the mirror reads `__consumer_offsets` instead.
         let fetchedOffsets: [GroupPartition: GroupOffset]?
     }
 
@@ -35,14 +37,16 @@ package struct TopologyCache {
 
     package init(_ settings: MirrorSettings) { self.settings = settings }
 
-    /// The source cluster's high watermarks from just before all its brokers last returned the same metadata, or nil if
-    /// the cached metadata is not confirmed.
+    /// The source cluster's high watermarks, which the mirror read just before it last verified that all source brokers
+    /// return the same metadata. The value is nil if the cached metadata has not been verified in that way.
     package var confirmedHighWatermarks: [TopicPartition: Offset]? { confirmation?.highWatermarks }
 
-    /// Returns true if the consumer group offsets of `attempt` need no new confirmation of the source's metadata.
+    /// Returns true if the mirror can use the consumer group offsets of `attempt` without requesting the metadata from
+    /// all source brokers again.
     ///
-    /// Group offsets from the group coordinators do not show whether a transaction has committed them. After these
-    /// offsets have changed, such a transaction may have written its output to a partition that the topology lacks.
+    /// A group coordinator's response does not show whether a transaction has committed an offset. If the fetched
+    /// offsets have changed, a transaction may therefore have written its output to a new partition that the cached
+    /// metadata lacks.
     package func covers(_ attempt: CutAttempt) -> Bool {
         attempt.fetchedOffsets == nil || attempt.fetchedOffsets == confirmation?.fetchedOffsets
     }
@@ -52,7 +56,8 @@ package struct TopologyCache {
         return readTime.map { now - $0 >= interval } ?? true
     }
 
-    /// Returns the confirmed partitions and leaders, or nil if the coordinator must send a Metadata request.
+    /// Returns the cached partitions and leaders on which all source brokers have agreed, or nil if the mirror's
+    /// coordinator must send a Metadata request.
     package func topology(now: Instant) -> ClusterTopology? {
         isPollDue(now: now) ? nil : confirmation?.topology
     }
@@ -78,9 +83,9 @@ package struct TopologyCache {
     /// Discards the cached metadata, so that the coordinator requests and confirms the metadata again.
     package mutating func invalidate() { (confirmation, readTime) = (nil, nil) }
 
-    /// Returns the interval between the coordinator's computation of failover offsets that began at `start` and its
-    /// next computation. If that computation has requested the metadata from all source brokers, the interval grows
-    /// with the number of source partitions, unless the operator has set `mirror.cut.interval.ms`.
+    /// Returns the interval between two searches for a failover cut. `start` is the time at which the previous search
+    /// began. If that search has requested the metadata from all source brokers, the interval grows with the number of
+    /// source partitions, unless the operator has set `mirror.cut.interval.ms`.
     package func cutInterval(afterRoundAt start: Instant) -> Duration {
         guard !settings.isCutIntervalSet, let confirmation, confirmation.time >= start else {
             return settings.cutInterval

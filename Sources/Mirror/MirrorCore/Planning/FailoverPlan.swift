@@ -8,7 +8,8 @@ package import Model
 /// A topic without transactions ends at the end of its copy. A topic with transactions ends at its failover cut, which
 /// splits no transaction, unless the operator chooses to keep all copied records.
 package struct FailoverPlan {
-    /// The longest time span of copied records that a failover may remove from the logs (set aside) without `--exact`.
+    /// A failover may remove copied records from the logs. If these records were written over a longer period than this
+    /// limit, removing them requires the option `--exact`.
     static let discardedPeriodMax = Duration.seconds(5)
     /// The maximum number of topics in the failover's summary, and the maximum number of partitions that the summary
     /// lists for one producer.
@@ -22,14 +23,16 @@ package struct FailoverPlan {
     /// The topics that are known or assumed to lack records of the source cluster. Either a leader has seen a source
     /// offset beyond its log, or the initial copy has begun and is not known to have caught up.
     private(set) var laggingTopics: Set<TopicID> = []
-    /// A warning for each topic whose copied records end before the time at which another topic's group offsets were
-    /// read. An application's latest output can then be missing after the failover.
+    /// A warning for each topic that has been copied only up to a time before the mirror read another topic's group
+    /// offsets. An application that consumes the other topic and writes to this topic can lose its latest output in the
+    /// failover.
     private var olderCopies: [String] = []
     private let choice: FailoverChoice
     /// For each topic with transactions, the number of copied offsets beyond the failover cut. `period` is the time
     /// span in which these records were written, if that time span is known.
     private var offsetsBeyondCut: [(topic: Identifier, count: Int64, period: Duration?)] = []
-    /// For each producer, the descriptions of the logs in which the producer has records beyond the failover cut.
+    /// For each producer ID, one line of text for each partition in which the producer has records beyond the failover
+    /// cut.
     private var transactionsBeyondCut: [Int64: [String]] = [:]
 
     /// Plans the failover of the `selected` topics.
@@ -52,8 +55,8 @@ package struct FailoverPlan {
         }
         for var topic in selected {
             let state = topic.state
-            // Keep the stored offsets of a topic that has already failed over, or whose failback has not truncated the
-            // log yet. Before that truncation, the log has other records than the source cluster.
+            // Plan no new end offsets for a topic that has already failed over, or whose failback has not truncated the
+            // log yet. Before that truncation, the log's records differ from those of the source cluster.
             if !state.phase.isDetached, state.phase != .logTruncation,
                 !state.partitions.contains(where: \.keepsOwnRecords)
             {
@@ -79,8 +82,9 @@ package struct FailoverPlan {
         }) {
             unreportedPartition = unreportedPartition ?? missing
         }
-        // A leader does not know the source cluster's end if the topic is paused or has failed, or if the source has
-        // been unreachable since the leader's election.
+        // A leader lacks the source cluster's end offset (`sourceEndOffset` is negative) if the topic is paused or has
+        // failed, or if the source has been unreachable since the leader's election. In that case, assume that an
+        // initial copy that has begun is lagging.
         let isFirstCopy =
             topic.state.isInFirstCopy
             && topic.state.partitions.allSatisfy { $0.sharedEndOffset == 0 }
@@ -101,13 +105,14 @@ package struct FailoverPlan {
         }
         for report in reports {
             var cut = topic.state.partitions[Int(report.index)]
-            // With `--keep-copied`, the log keeps all records, because the report's producer state describes the log up
-            // to its end. In the other cases the high watermark is the safer end, because every replica that can become
-            // the leader has reached it.
+            // With `--keep-copied`, end at the log end offset, because the producer state in the leader's report covers
+            // the log up to that offset. Otherwise, end at the high watermark, which is safer because every replica
+            // that can become the leader has reached it.
             let end = choice == .keepCopied ? report.logEndOffset : report.highWatermark
             guard end > cut.endOffset else { continue }
-            // The records beyond the failover cut may include the marker of a transaction that the cut commits. The
-            // failover must then abort that producer's next transaction instead of committing it.
+            // The failover commits the open transactions of `committedProducerIDs`. If such a transaction already ends
+            // in the records that are kept beyond the failover cut, remove its producer from that list. The failover
+            // must abort the producer's next transaction instead of committing it.
             let stillOpen = report.producers.filter {
                 (0..<cut.endOffset).contains($0.openTransactionOffset)
             }
@@ -132,9 +137,9 @@ package struct FailoverPlan {
         return Timestamp(now.rawValue - lag)
     }
 
-    /// Records a warning if a topic's copy ends before the group offsets of another topic were read. Without
-    /// transactions, the mirror cannot see whether the first topic holds the output of the groups that consume the
-    /// other topic.
+    /// Adds a warning if `topic` has been copied only up to a time before the mirror read the group offsets of a topic
+    /// in `inputs`. An application may consume that input topic and write to `topic`, so a failover could lose its
+    /// latest output. The mirror cannot detect such a dependency unless the application uses transactions.
     private mutating func compare(
         output topic: Identifier, copiedUntil copyTime: Timestamp,
         with inputs: [(name: Identifier, time: Timestamp)]
@@ -169,7 +174,8 @@ package struct FailoverPlan {
             }
             guard report.logEndOffset > cut.endOffset else { continue }
             count += report.logEndOffset - cut.endOffset
-            // The timestamps of the records can be event times, so they are used only if the lag is unknown.
+            // Compute the period in which the records beyond the failover cut were written. Use the records' timestamps
+            // only if the lag is unknown, because these timestamps can be event times.
             if let cutTime, report.isLagMeasured {
                 periods.append(max(now - cutTime - .milliseconds(report.lagMs), .zero))
             } else {
@@ -212,7 +218,8 @@ package struct FailoverPlan {
             """
     }
 
-    /// The lines that list the records that the failover sets aside, or the transactions that can be partial.
+    /// The lines of text that describe the failover to the operator. The lines list the records that the failover moves
+    /// out of the logs (sets aside). With `--keep-copied`, they list the transactions that can be incomplete instead.
     package var summary: [String] {
         let unreported = unreportedPartition.map {
             "Partition \($0) has no leader that responds. Even with --keep-copied, every such partition ends at "

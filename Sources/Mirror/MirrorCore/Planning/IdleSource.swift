@@ -3,11 +3,11 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// The state of an idle source cluster, recorded when a failover cut had all its records. This type decides whether
-/// that cut is still current (decision 0520).
+/// The state of an idle source cluster, saved when a failover cut (the offsets at which a failover would end the logs)
+/// included all records of that cluster. This type decides whether that cut is still current (decision 0520).
 ///
-/// The leaders' incremental fetches show that no mirrored partition has changed, so an idle mirror needs no search for
-/// a new cut. Only new topics, configs and ACLs must still be polled.
+/// The destination's leaders keep fetching from the source, and their fetches show whether a mirrored partition has
+/// changed. An idle mirror therefore needs no search for a new cut, and polls only for new topics, configs and ACLs.
 package struct IdleSource {
     package let topology: ClusterTopology
     private let phases: [TopicID: MirrorPhase]
@@ -37,9 +37,10 @@ package struct IdleSource {
     package var hasPartitions: Bool { !partitions.isEmpty }
 
     /// Returns an update that keeps the offsets of the stored failover cut, and only advances the cut's time. Returns
-    /// nil if a leader has not confirmed that its partition is unchanged in the source cluster.
+    /// nil if a leader of this cluster has not confirmed that its partition is unchanged in the source cluster.
     ///
-    /// - Parameter queryTime: A time before the leaders have measured their lags.
+    /// - Parameter queryTime: The time at which the query for `progress` was sent, which is before the leaders measured
+    ///   their lags.
     package func renewedCut(
         of topics: [MirroredTopic], _ progress: MirrorProgress, queryTime: Timestamp
     ) -> MirrorCut? {

@@ -45,9 +45,11 @@ extension MirrorPlanner {
     }
 
     /// Returns the metadata change that makes this cluster's copied ACLs match the source cluster's ACLs, or nil if
-    /// they already match. The controller rejects the change if an ACL that may deny access has an unknown code.
+    /// they already match. The controller rejects the change if it contains an ACL that may deny access and that
+    /// Martlet cannot represent, for example because of an unknown operation code.
     ///
-    /// - Parameter configs: The configs of the source's topics, which show whether the mirror is failing a topic back.
+    /// - Parameter configs: The configs of the source's topics, which show whether the mirror performs a failback of a
+    ///   topic.
     package func follow(
         acls all: [ClusterMirrorChange.Acl], configs: [Identifier: SourceTopicConfigs] = [:]
     ) -> ClusterMirrorChange? {
@@ -89,10 +91,12 @@ extension MirrorPlanner {
         let scope: AclScope
         /// True if this mirror has created the ACL.
         let isCopied: Bool
-        /// True if the source cluster has deleted the ACL since a failover, and this mirror is the failback. The source
-        /// cluster had the ACL when it took over the topic from this cluster.
+        /// True if this mirror is a failback, and the source cluster has deleted the ACL since the earlier failover. At
+        /// that failover, the topic moved from this cluster to the current source, and the current source still had the
+        /// ACL.
         let isRevoked: Bool
-        /// True if the ACL is a DENY rule that restricts a copied ALLOW rule which this cluster keeps.
+        /// True if the ACL is a DENY rule that overlaps with an ALLOW rule that the mirror has copied and does not
+        /// remove.
         var restrictsKeptRule = false
 
         /// True if the mirror removes the ACL.
@@ -113,7 +117,8 @@ extension MirrorPlanner {
         image.forEachAcl { id, rule in
             guard !source.contains(rule) else { return }
             let acl = ClusterMirrorChange.Acl(rule)
-            // `acls` omits the source cluster's irrelevant ACLs, so their absence does not prove a revocation.
+            // `acls` contains only the source ACLs that are relevant to the mirror. If an irrelevant ACL is missing
+            // from `acls`, the source cluster may therefore still have that ACL.
             let isRevoked = hashes.contains(acl.stableHash) && isRelevant(acl, scopes)
             found.append(
                 LocalAcl(
@@ -231,7 +236,8 @@ private struct AclScopes {
             return AclScope([acl.principal, Self.anyPrincipal].compactMap { principals[$0] })
         }
         guard let prefix = acl.namePrefix else { return topics[acl.resourceName] ?? [] }
-        // If a prefix matches any name, it matches the first name that does not sort before the prefix.
+        // The names are sorted. If any name starts with the prefix, the first name that is greater than or equal to the
+        // prefix does too, so only that name has to be checked.
         let matching = sortedNames.filter { _, names in
             let index = names.firstIndexAfter { $0 >= prefix }
             return index < names.count && names[index].hasPrefix(prefix)
@@ -271,7 +277,7 @@ extension ClusterMirrorChange.Acl {
             principal == allow.principal
                 || [principal, allow.principal].contains(AclScopes.anyPrincipal)
         else { return false }
-        // Two patterns overlap exactly if one pattern matches the shortest name of the other pattern.
+        // Two resource patterns overlap if and only if one pattern matches the other pattern's prefix or literal name.
         return matches(allow.namePrefix.map { Identifier($0) } ?? allow.resourceName)
             || allow.matches(namePrefix.map { Identifier($0) } ?? resourceName)
     }

@@ -15,7 +15,8 @@ package struct SourceClients {
     package var shareGroups: Set<Identifier> = []
     /// The groups whose offsets the source cluster does not let the mirror read.
     package var deniedGroups: Set<Identifier> = []
-    /// For each mirrored partition, the groups that have an offset there and that the mirror's properties exclude.
+    /// For each mirrored partition, the consumer groups that have committed an offset in that partition, but that the
+    /// mirror's properties exclude from copying.
     fileprivate var excludedGroups: [TopicPartition: [Identifier]] = [:]
 
     package init() {}
@@ -69,7 +70,8 @@ extension MirrorPlanner {
     private func loginFindings(of clients: SourceClients) -> [(subject: String, names: [String])] {
         let credentials = clients.credentials ?? []
         let missing = credentials.filter { image.scramCredentials[$0] == nil }
-        // Passwords in a JAAS file, certificates and tokens are not in the metadata of either cluster.
+        // Find the users that have ACLs but no SCRAM credential in either cluster. Such users may log in with a
+        // password from a JAAS file, a certificate or a token, and the cluster metadata contains none of these.
         let others = Set(
             clients.principals.map(\.text).filter { $0.hasPrefix("User:") && $0 != "User:*" }
                 .map { Identifier(String($0.dropFirst("User:".count))) }
@@ -99,7 +101,7 @@ extension MirrorPlanner {
         }
     }
 
-    /// Joins the first names of a list, and adds the number of the other names.
+    /// Joins up to `listedNamesMax` names with commas, and appends "and N more" if there are further names.
     static func list(_ names: [String]) -> String {
         let omitted = names.count - listedNamesMax
         return names.prefix(listedNamesMax).joined(separator: ", ")

@@ -14,7 +14,8 @@ extension MirrorPlanner {
     /// command-line tool is still running, the tool therefore cancels first, and can print the cause of the delay.
     private static let switchGracePeriod = Duration.seconds(5)
 
-    /// Returns the mirror's topics that a command selects. Throws if a name or all patterns select no topic.
+    /// Returns the mirror's topics that a command selects. Throws if the command names a topic that the mirror does not
+    /// have, or if the command selects no topic at all.
     package func topics(selectedBy command: ClusterMirrorCommand) throws(MirrorError)
         -> [MirroredTopic]
     {
@@ -34,7 +35,8 @@ extension MirrorPlanner {
         return selected + [schemas]
     }
 
-    /// Returns the topic of the schema registry if it is the only topic that stays mirrored after `detached`.
+    /// Returns the topic of the schema registry if it is the only topic that stays mirrored once the topics in
+    /// `detached` have failed over.
     private func schemas(remainingAfter detached: [MirroredTopic]) -> MirroredTopic? {
         let ids = Set(detached.map(\.id))
         let remaining = mirror.topics.filter { !$0.state.phase.isDetached && !ids.contains($0.id) }
@@ -133,7 +135,8 @@ extension MirrorPlanner {
         state.isInFirstCopy && mirror.cutTime ?? .none > mirror.cutTime(of: state)
     }
 
-    /// Returns a warning if the failover cuts of other topics have advanced without one of `topics`.
+    /// Returns a warning if the mirror's newest failover cut omits one of `topics`. After a failover, a transaction
+    /// that spans the omitted topic and another topic can be incomplete.
     func omission(among topics: [MirroredTopic]) -> String? {
         let omitted = topics.filter {
             !$0.state.phase.isDetached && ($0.state.isOmitted || isLeftBehindInFirstCopy($0.state))
@@ -145,9 +148,10 @@ extension MirrorPlanner {
             + "failover, a transaction that spans an omitted topic and another topic can be incomplete."
     }
 
-    /// Returns a warning if one of `topics` has a much older failover cut than the mirror's newest cut. That topic may
-    /// lack an application's output for input that counts as consumed. The mirror can detect such a dependency only if
-    /// the application uses transactions.
+    /// Returns a warning if one of `topics` has a much older failover cut than the mirror's newest cut. After a
+    /// failover, that topic may lack an application's output, although the application's group offsets are already past
+    /// the input. The mirror can detect which topics an application links in this way only if the application uses
+    /// transactions.
     package func olderCut(among topics: [MirroredTopic]) -> String? {
         let times = topics.filter { !$0.state.phase.isDetached && $0.state.hasCut }
             .map { (topic: $0.name, time: mirror.cutTime(of: $0.state)) }
@@ -179,8 +183,8 @@ extension MirrorPlanner {
         return Self.reason(forNotCopying: state) ?? ""
     }
 
-    /// Returns the reason why a topic that is paused or has failed can lack any amount of the source's records, or nil
-    /// for a topic in another phase.
+    /// Returns a message that explains that a paused or failed topic lacks the source cluster's newer records, because
+    /// the mirror has stopped copying it. Returns nil for a topic in another phase.
     private static func reason(forNotCopying state: MirroredTopicState) -> String? {
         guard !state.partitions.contains(where: \.keepsOwnRecords) else { return nil }
         if state.phase == .paused {
@@ -276,7 +280,7 @@ extension MirrorPlanner {
         let isAllDetached = topics.allSatisfy(\.state.phase.isDetached)
         for var topic in topics {
             let phase = topic.state.phase
-            // A pattern may also match topics that have failed over earlier.
+            // Skip a topic that has already failed over, because a `--topics` pattern may also match such topics.
             if phase.isDetached, !isAllDetached { continue }
             guard let next = Self.phase(after: action, of: topic.state) else {
                 let advice =

@@ -10,10 +10,11 @@ extension MirrorPlanner {
         "cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms",
     ]
 
-    /// Returns the changes that give a topic the source cluster's configs, and the names of the configs that Martlet
-    /// rejects.
+    /// Returns the changes that copy the source topic's configs to `topic` in this cluster, and the names of the
+    /// configs that Martlet rejects.
     ///
-    /// A config that the source's topic only inherits is also set if this cluster has another default.
+    /// If the source topic inherits a config from its broker and this cluster has a different default, the changes set
+    /// that config explicitly on `topic`.
     package func configChanges(of topic: Identifier, to source: SourceTopicConfigs)
         -> (changes: [ClusterMirrorChange.TopicConfig], rejected: [String])
     {
@@ -40,8 +41,9 @@ extension MirrorPlanner {
     }
 
     /// Returns the compacted topics in `cut`, which is a metadata change that stores new failover cuts. A new cut
-    /// allows this cluster to compact further records. The caller must therefore read the source cluster's
-    /// `compactionConfigs` of these topics after the cut's high watermarks were read.
+    /// allows this cluster to compact further records, and that compaction must use the source cluster's current
+    /// settings. The caller must therefore read the source's `compactionConfigs` of these topics after it has read the
+    /// high watermarks for the cut.
     package func compactedTopics(in cut: ClusterMirrorChange) -> [Identifier] {
         cut.topics.map(\.name).filter { name in
             let overrides = image.dictionary(of: ConfigResource(.topic, name))

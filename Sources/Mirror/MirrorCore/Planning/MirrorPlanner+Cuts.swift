@@ -4,8 +4,9 @@ package import InternalRecords
 package import Metadata
 package import Model
 
-/// The decisions that store new failover cuts in the cluster metadata, and that advance the log start offsets while no
-/// new cut can be found (docs/design/mirror.md and decision 0501).
+/// The methods that derive the metadata changes for storing new failover cuts (the offsets at which a failover would
+/// end the logs). They also derive the changes that advance the log start offsets while no new cut can be found
+/// (docs/design/mirror.md and decision 0501).
 extension MirrorPlanner {
     /// Returns true if a change from `store(_:finishesSwitch:)` must be written to the metadata log. If only the time
     /// of the failover cut has changed, that time is stored once a minute, so that an idle mirror does not fill the
@@ -17,10 +18,11 @@ extension MirrorPlanner {
             || Timestamp(change.cutTimeMs) - (mirror.cutTime ?? Timestamp(0)) >= .seconds(60)
     }
 
-    /// Returns the change that stores new failover cuts. The partitions that `cut` lacks keep their cuts and group
-    /// offsets.
+    /// Returns the metadata change that stores the new failover cuts in `cut`. A partition that is not in `cut` keeps
+    /// its previous failover cut and its previous group offsets.
     ///
-    /// - Parameter finishesSwitch: True if the topics in the phase `switching` fail over at this cut.
+    /// - Parameter finishesSwitch: True if `cut` completes a planned failover (`--switch`), so that the topics in the
+    ///   phase `switching` fail over at this cut.
     package func store(_ cut: MirrorCut, finishesSwitch: Bool) -> ClusterMirrorChange {
         var times: [Identifier: Timestamp] = [:]
         for topic in mirror.topics where topic.state.phase.isCopying {
@@ -129,7 +131,8 @@ extension MirrorPlanner {
     /// offsets, or nil if no offset can advance. Usually each new failover cut advances these offsets. A full disk
     /// prevents new cuts, so this change is then needed to free disk space.
     ///
-    /// A failover returns to the stored cut, so the log keeps the records that a group has consumed since that cut.
+    /// After a failover, each group resumes at its offset in the stored cut. The log therefore keeps the records that a
+    /// group has consumed since that cut.
     ///
     /// - Parameters:
     ///   - starts: The source's log start offsets.

@@ -4,8 +4,8 @@ package import InternalRecords
 internal import Metadata
 package import Model
 
-/// The decisions that add topics to a mirror. These decisions also cover a failback, and the restart of a mirror after
-/// a test failover.
+/// The methods that derive the metadata changes for adding topics to a mirror. These methods also cover a failback, and
+/// the restart of a mirror after a test failover.
 extension MirrorPlanner {
     /// A source topic that the mirror is about to copy, with its metadata and configs.
     package struct Candidate {
@@ -52,8 +52,9 @@ extension MirrorPlanner {
         return true
     }
 
-    /// Returns the source cluster's topics that a `--start` command selects. Throws if the command names a missing
-    /// topic. The topic of the schema registry may be missing, because the first registry creates it.
+    /// Returns the source cluster's topics that a `--start` command selects. Throws if the command names a topic that
+    /// the source lacks. The schema registry's topic is exempt, because that topic is created only when a schema
+    /// registry first runs.
     package func topics(toStartFor command: ClusterMirrorCommand, among names: [Identifier])
         throws(MirrorError) -> [Identifier]
     {
@@ -77,12 +78,13 @@ extension MirrorPlanner {
         mirror.definition.excludedTopics.filter { !command.topics.contains($0) }
     }
 
-    /// Plans the change that starts to mirror topics, and that adds the command's patterns to the mirror.
+    /// Plans the metadata change that starts to mirror `candidates`, and that adds the command's topic patterns to the
+    /// mirror.
     ///
     /// - Parameters:
     ///   - sourceTopics: The names of all topics of the source cluster.
-    ///   - progress: The log end offsets and the groups of the destination's topics that have the candidates' names.
-    ///   - defaultReplicationFactor: The destination's `default.replication.factor`.
+    ///   - progress: The log end offsets and the consumer groups of the candidates that already exist in this cluster.
+    ///   - defaultReplicationFactor: This cluster's `default.replication.factor`.
     package func start(
         _ candidates: [Candidate], for command: ClusterMirrorCommand, sourceTopics: Set<Identifier>,
         progress: MirrorProgress, defaultReplicationFactor: Int, now: Timestamp
@@ -163,11 +165,11 @@ extension MirrorPlanner {
     }
 
     /// Returns the metadata change that starts to mirror a source topic which the mirror's patterns select. The change
-    /// creates the topic in this cluster, or uses an existing empty topic of the same name.
+    /// creates the topic in this cluster, or uses an existing empty topic with the source topic's name.
     ///
-    /// - Parameter isNew: True if the source cluster has created the topic after the newest failover cut. The topic was
-    ///   then empty at that cut, so it is part of that cut, and no later cut may omit it. A running application may
-    ///   already have written to the topic in a transaction.
+    /// - Parameter isNew: True if the source cluster has created the topic after the newest failover cut. The topic
+    ///   then counts as an empty topic in that cut. All later cuts must include the topic, because a running
+    ///   application may already have written to it in a transaction.
     package func discover(
         _ candidate: Candidate, isNew: Bool = true, progress: MirrorProgress,
         defaultReplicationFactor: Int, now: Timestamp
@@ -307,7 +309,7 @@ extension MirrorPlanner {
     package struct FormerSourceTopics: Equatable {
         /// The topics in which the former source cluster has records beyond the offsets of the failover.
         package var diverged: [Identifier] = []
-        /// The topics for which the former source cluster accepts writes, but has no record beyond the offsets of the
+        /// The topics that are writable in the former source cluster, but that have received no records there since the
         /// failover.
         package var writable: [Identifier] = []
 
@@ -356,9 +358,9 @@ extension MirrorPlanner {
         }
         let unlimited = MirroredTopicState.PartitionCut.unlimited
         (state.phase, state.cutTimeMs) = (.logAlignment, max(origin.cutTimeMs, 0))
-        // Record the time of the failback, so that the group offsets which this cluster committed before that time can
-        // be moved back. That is unnecessary for the former source of a planned failover, because that cluster has
-        // written nothing that the other cluster lacks.
+        // Store the time of the failback, so that the group offsets which this cluster committed before that time can
+        // be moved back to the end of the truncated log. That is unnecessary if this cluster was the source of a
+        // planned failover, because this cluster then has no records that the other cluster lacks.
         if failover.promoted == .local || !origin.wasSwitched {
             state.failbackTimeMs = now.rawValue
         }
@@ -424,9 +426,9 @@ extension MirrorPlanner {
 
     // MARK: Leftover topics
 
-    /// Returns the *leftover* topics of a failback, which its patterns select but which only this cluster has. Such a
-    /// topic may have been created after the failover's cut. The topic can then keep one part of a transaction whose
-    /// other parts the failback sets aside.
+    /// Returns the *leftover* topics of a failback: the topics that the command's patterns select, but that exist only
+    /// in this cluster. Such a topic may have been created after the last failover cut. The topic can then keep one
+    /// part of a transaction while the failback removes the other parts from the mirrored topics.
     private func topics(leftOverBy command: ClusterMirrorCommand, sourceTopics: Set<Identifier>)
         throws(MirrorError) -> [TopicImage]
     {

@@ -57,8 +57,8 @@ package struct MirrorPlanner {
     func change(_ topic: MirroredTopic, to phase: MirrorPhase, failure: String = "") -> TopicChange
     {
         var state = topic.state
-        // A topic that is no longer copied drops out of the mirror's newest failover cut. The phase `logTruncation` is
-        // exempt, because an existing empty topic passes through that phase before the mirror copies it.
+        // Later failover cuts do not include a topic that is no longer copied, so store the time of its last cut. The
+        // phase `logTruncation` is exempt, because an existing empty topic passes through it before copying begins.
         if !phase.isCopying, phase != .logTruncation {
             (state.cutTimeMs, state.isInCut) = (mirror.cutTime(of: state).rawValue, false)
         }
@@ -174,9 +174,9 @@ package struct MirrorPlanner {
         -> TopicChange
     {
         var (topic, failure) = (topic, topic.state.failure)
-        // Record no failover epoch if the operator has cancelled a failback. The topic lacks the source's newer
-        // records, so the failback may be started again. The source cluster must not treat this topic as the result of
-        // a failover.
+        // Store no failover epoch if the operator has cancelled a failback. Without that epoch, the source cluster does
+        // not treat this topic as the result of a failover. The topic lacks the source's newer records, so the operator
+        // may start the failback again.
         if topic.state.partitions.contains(where: \.keepsOwnRecords) {
             topic.state.failoverEpoch = -1
         }
@@ -189,7 +189,8 @@ package struct MirrorPlanner {
                     "Partition \(index) ended at offset \(end), before the cut at offset "
                     + "\(cut.endOffset). Transactions with records in that range are incomplete."
             }
-            // The log ends after the failover cut if the cut lies inside a batch.
+            // `end` can be greater than the offset of the failover cut, because a batch that contains the cut is kept
+            // whole.
             cut.stableOffset = cut.stableOffset < cut.endOffset ? min(cut.stableOffset, end) : end
             (cut.endOffset, cut.failoverMarkerCount) = (end, max(0, report.logEndOffset - end))
             cut.logStartOffset = min(cut.logStartOffset, end)
@@ -202,11 +203,11 @@ package struct MirrorPlanner {
 
     // MARK: Changes of the source
 
-    /// Returns the change that adapts the mirrored topics to the source cluster's topics, partition counts, leader
-    /// epochs and configs, or nil if nothing differs. All source brokers must agree on `source` before the change is
-    /// submitted.
+    /// Returns the metadata change that adapts the mirrored topics to the source cluster's topics, partition counts,
+    /// leader epochs and configs, or nil if nothing differs. Before it submits the change, the caller must verify that
+    /// all source brokers return the metadata in `source`.
     ///
-    /// - Parameter configs: The configs of the topics whose configs must be compared.
+    /// - Parameter configs: The source cluster's configs of the topics that are due for a config comparison.
     package func follow(
         _ source: [Identifier: SourceTopic], configs: [Identifier: SourceTopicConfigs]
     )

@@ -2,7 +2,7 @@ package import InternalRecords
 package import Model
 
 /// The state machine that determines which of two clusters (sites) owns a topic, and whether a command may change the
-/// direction of its mirror (decision 0502).
+/// direction of the topic's mirror (decision 0502).
 ///
 /// Neither site stores this state. The state is derived from the mirror states and the log end offsets of both sites.
 ///
@@ -10,8 +10,9 @@ package import Model
 ///                              ▲                           │                                              │
 ///                              └────────── start, in either direction ────────────────────────────────────┘
 ///
-/// A start in the former source is a *failback*. A start in the site that has failed over *resumes* the mirror, for
-/// example after a drill. In both cases the starting site sets aside the records that it has written since the cut.
+/// A `--start` command in the former source is a *failback*. A `--start` command in the former destination *resumes*
+/// the mirror, for example after a failover test. In both cases, the site that runs the command moves the records that
+/// it has written since the failover out of its logs (sets them aside).
 package enum TopicOwnership: Equatable {
     /// The topics of the two clusters have no records in common.
     case unrelated
@@ -107,8 +108,8 @@ package enum TopicOwnership: Equatable {
         _ state: MirroredTopicState, promoted: Site, local: TopicState, remote: TopicState
     ) {
         let (new, former) = promoted == .local ? (local, remote) : (remote, local)
-        // Do not count the offsets that the former source has appended while it was read-only. These offsets are only
-        // the abort markers of transactions that have no records.
+        // Do not count the offsets that the former source has appended while it was read-only. These offsets hold only
+        // abort markers, of transactions whose writes were rejected.
         let isFenced = state.wasSwitched && former.isFenced
         var (newWrites, formerWrites): (Int64, Int64) = (0, 0)
         for index in 0..<max(new.logEnds.count, former.logEnds.count) {
@@ -128,9 +129,10 @@ package enum TopicOwnership: Equatable {
         self = formerWrites > 0 ? .diverged(failover) : .failedOver(failover)
     }
 
-    /// Returns the decision on a `--start` command, which makes the local topic a copy of the remote topic.
+    /// Returns how the mirror must handle a `--start` command, which makes the local topic a copy of the remote topic.
     ///
-    /// - Parameter isConfirmed: True if the operator has agreed that the command sets aside records.
+    /// - Parameter isConfirmed: True if the operator has agreed that the command removes the records that only the
+    ///   local topic has.
     package func start(isConfirmed: Bool) -> StartDecision {
         switch self {
         case .unrelated: return .adoptIfEmpty

@@ -20,7 +20,7 @@ package struct MirrorError: Error, Equatable, Sendable, CustomStringConvertible 
 package struct NamePatterns {
     private final class Compiled {
         let pattern: TopicPattern
-        /// A text with which every matching name starts.
+        /// The prefix that all names matching this pattern have in common.
         let prefix: Substring
 
         init(_ text: String) throws(PatternError) {
@@ -60,7 +60,8 @@ package struct NamePatterns {
         literals.contains(name) || compiled.contains { $0.pattern.matches(name.text) }
     }
 
-    /// Returns false only if no name that starts with `prefix` matches.
+    /// Returns true if the patterns may match a name that starts with `prefix`. The result can be a false positive, but
+    /// never a false negative.
     func mayMatchName(startingWith prefix: String) -> Bool {
         literals.contains { $0.text.hasPrefix(prefix) }
             || compiled.contains { $0.prefix.hasPrefix(prefix) || prefix.hasPrefix($0.prefix) }
@@ -112,7 +113,8 @@ package struct MirrorSettings {
         "message.downconversion.enable",
     ]
 
-    /// The number of mirrored topics for which the configs are read one refresh interval later.
+    /// The interval between two comparisons of the topic configs grows by one `refreshInterval` for every this many
+    /// mirrored topics.
     private static let topicsPerRefreshInterval = 10
     private static let comparisonDelayMax = Duration.seconds(55)
 
@@ -170,7 +172,8 @@ package struct MirrorSettings {
             && !topics.excluded.matches(name)
     }
 
-    /// Returns false only if the mirror's patterns select no topic whose name starts with `prefix`.
+    /// Returns true if the mirror's patterns may select a topic whose name starts with `prefix`. The result can be a
+    /// false positive, but never a false negative.
     func maySelectTopic(startingWith prefix: String) -> Bool {
         !prefix.hasPrefix("__") && topics.included.mayMatchName(startingWith: prefix)
     }

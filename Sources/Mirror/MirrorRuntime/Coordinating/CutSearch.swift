@@ -27,8 +27,9 @@ final class CutSearch {
     /// read the high watermarks again. The time is short, because the other topics get their new failover cuts only
     /// when the search ends.
     private static let waitTimeout = Duration.seconds(1)
-    /// The time for which the requests for the high watermarks are pipelined (see `PipelinedReadings`), after a search
-    /// could not decide whether a failover cut must include a transaction.
+    /// The time for which the mirror sends its requests for the source cluster's high watermarks without waiting for
+    /// earlier responses (see `PipelinedReadings`). This period starts when a search cannot determine whether a
+    /// transaction belongs before or after the failover cut.
     private static let overlapDuration = Duration.seconds(60)
 
     private let coordinator: MirrorCoordinator
@@ -36,7 +37,8 @@ final class CutSearch {
     private let topology: ClusterTopology
     /// The topics that have not failed over.
     private let topics: [MirroredTopic]
-    /// The reader of `__consumer_offsets`, or nil if the offsets come from the group coordinators.
+    /// The reader of the source cluster's `__consumer_offsets`, or nil if the mirror fetches the group offsets from the
+    /// group coordinators.
     private let reader: OffsetsReader?
     private var completion: ((Result<Outcome, BackupError>) -> Void)?
     /// The latest reports of the destination's leaders.
@@ -76,7 +78,8 @@ final class CutSearch {
         }
     }
 
-    /// Returns the progress of the partitions whose leaders have reported, and of `__consumer_offsets`.
+    /// Returns how far the mirror has copied each partition whose leader has sent a progress report, and how far it has
+    /// read the partitions of `__consumer_offsets`.
     private func collectProgress() -> [TopicPartition: CopyProgress] {
         var all = reader?.progress ?? [:]
         for topic in topics {
@@ -109,8 +112,8 @@ final class CutSearch {
         if coordinator.topologyCache.covers(attempt) {
             attempt.confirmedHighWatermarks = coordinator.topologyCache.confirmedHighWatermarks
         }
-        // The first attempt of a search overlaps its requests even on a fast link, because the overlapping requests
-        // also measure the round-trip time.
+        // Pipelining the requests helps only on a slow link. The first attempt of a search pipelines them on a fast
+        // link too, because the pipelined requests also measure the round-trip time.
         let isUseful =
             deadline == nil || coordinator.roundTrips.shortest >= PipelinedReadings.roundTripMin
         guard isUseful, loop.now < coordinator.overlapEndTime else {
@@ -121,8 +124,8 @@ final class CutSearch {
         PipelinedHighWatermarkReader(of: partitions, in: topology, for: coordinator).run {
             [self] readings, failure in
             let roundTrip = coordinator.roundTrips.shortest
-            // With a single source broker, the order of the requests needs no assumption about the network delay. That
-            // broker executes the requests of one connection in order.
+            // With several source brokers, the order in which the pipelined requests were executed may rest on an
+            // assumed minimum network delay. A single broker executes the requests of one connection in order.
             attempt.assumesLinkDelay =
                 topology.brokers.count > 1
                 && readings.assumesLinkDelay(shortestRoundTrip: roundTrip)
@@ -132,8 +135,8 @@ final class CutSearch {
                     producersWithoutPendingMarkers: reading.producersWithoutPendingMarkers)
             }
             sourceFailure = sourceFailure ?? failure
-            // If too few of the overlapping requests have a provable order, read the high watermarks again with
-            // requests that do not overlap.
+            // Only the pipelined responses whose order is proven were added to the attempt. If these are too few, read
+            // the high watermarks again with sequential requests.
             continueReadings(of: attempt)
         }
     }
@@ -158,7 +161,8 @@ final class CutSearch {
         guard attempt.readingCount < HighWatermarkReadings.readingsPerSearch else {
             return needsConfirmation ? confirm(attempt) : finish(attempt)
         }
-        // ListTransactions lists all transactional IDs, and only a cut with new transactions needs that list.
+        // Skip ListTransactions if possible, because its response lists all transactional IDs. Only a failover cut that
+        // may contain new transactions needs that list.
         guard needsConfirmation else {
             return readHighWatermarks(attempt, producersWithoutPendingMarkers: [])
         }
@@ -167,8 +171,9 @@ final class CutSearch {
         }
     }
 
-    /// Finishes an attempt once all brokers have confirmed that the attempt has read the high watermarks from the
-    /// current leaders, and that the source has no further partitions.
+    /// Verifies that all source brokers return the cached metadata, and then finishes `attempt`. The check shows that
+    /// the attempt has read the high watermarks from the current leaders, and that the source has no further
+    /// partitions.
     private func confirm(_ attempt: CutAttempt) {
         source.confirm(topology) { [self] result in
             guard result.error == nil else { return fail(result.error) }

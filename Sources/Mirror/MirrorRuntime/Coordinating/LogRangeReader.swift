@@ -6,25 +6,27 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// The reader of the source's high watermarks and log start offsets for the attempts to find a cut. It reads the
-/// `QuietPartitions` with incremental fetches (KIP-227) that do not wait, and the other partitions with ListOffsets.
+/// The reader of the source cluster's high watermarks and log start offsets, from which the mirror computes the offsets
+/// for a failover. It reads the partitions without recent writes (`QuietPartitions`) with incremental fetches (KIP-227)
+/// that return immediately. It reads the other partitions with ListOffsets.
 final class LogRangeReader {
     typealias Offsets = SourceCluster.PartitionResults<Offset>
     private typealias Responses = SourceCluster.PartitionResults<FetchResponse.PartitionData>
 
     private let source: SourceCluster
     private var quiet = QuietPartitions()
-    /// The fetch sessions by their number and by the source's leader.
+    /// The fetch sessions, keyed first by a session index that the caller chooses, and then by the ID of the source
+    /// broker.
     private var sessions: [Int: [BrokerID: SourceFetchSession]] = [:]
 
     init(_ source: SourceCluster) { self.source = source }
 
     private var now: Instant { source.admin.loop.now }
 
-    /// Reads the high watermarks of all partitions of an attempt. The partitions must be sorted.
+    /// Reads the source cluster's high watermarks of `partitions`, which must be sorted.
     ///
-    /// - Parameter session: The number of the fetch session. A session permits one request at a time, so readings that
-    ///   overlap need different numbers.
+    /// - Parameter session: The index of the fetch session to use. A fetch session permits one request at a time, so
+    ///   concurrent calls must pass different indexes.
     func highWatermarks(
         of partitions: [TopicPartition], in topology: ClusterTopology, session: Int = 0,
         then: @escaping (Offsets) -> Void
@@ -35,13 +37,13 @@ final class LogRangeReader {
         }
     }
 
-    /// Reads the log start offsets of sorted partitions.
+    /// Reads the source cluster's log start offsets of `partitions`, which must be sorted.
     func logStarts(
         of partitions: [TopicPartition], in topology: ClusterTopology,
         then: @escaping (Offsets) -> Void
     ) {
-        // This reading omits `__consumer_offsets`. With the session of the high watermarks, each attempt would remove
-        // the partitions of that topic from the session, and add them again.
+        // Use a separate fetch session, because this request omits `__consumer_offsets`. If it shared the session that
+        // reads the high watermarks, the partitions of that topic would be removed and added again on every attempt.
         read(.earliest, of: partitions, in: topology, session: -1, then: then)
     }
 

@@ -8,7 +8,8 @@ internal import Mirroring
 internal import Model
 internal import ServerCore
 
-/// The loop that compares the topics that have failed over with their former source (decision 0502).
+/// The periodic task that checks whether the former source cluster has accepted writes to topics that have failed over
+/// (decision 0502).
 extension MirrorCoordinator {
     private static let comparisonInterval = Duration.seconds(5)
 

@@ -137,8 +137,8 @@ extension MirrorCoordinator {
         source.configs(of: topics, keys: MirrorPlanner.compactionConfigs) { result in
             then(
                 result.flatMap { found in
-                    // Ignore a missing permission to describe the configs, which must not prevent new failover cuts.
-                    // The periodic comparison of the configs reports the missing permission.
+                    // Ignore TOPIC_AUTHORIZATION_FAILED, because a missing permission to describe the configs must not
+                    // prevent new failover cuts. The periodic comparison of the configs reports the missing permission.
                     if let problem = found.problem,
                         found.errors.values.contains(where: { $0 != .topicAuthorizationFailed })
                     {
@@ -149,9 +149,10 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Reads the configs of topics, and finds the new topics that the mirror may not read. Such a topic must not be
-    /// created in this cluster, because it would keep other topics from getting new failover cuts. `then` also receives
-    /// the progress of the new topics that already exist in this cluster.
+    /// Reads the source cluster's configs of the topics in `known` and `new`, and finds the topics in `new` on which
+    /// the mirror lacks the READ permission. An unreadable topic must not be created in this cluster, because it would
+    /// keep other topics from getting new failover cuts. `then` also receives the leaders' progress reports for the
+    /// topics in `new` that already exist in this cluster.
     private func inspect(
         _ known: [Identifier], new: [Identifier], in topology: ClusterTopology,
         then:

@@ -44,8 +44,8 @@ extension MirrorCoordinator {
     {
         guard let idle = idleSource, idle.topology == topology else { return then(false) }
         guard idle.hasPartitions else { return then(true) }
-        // If the mirror has gained the permission to read `__consumer_offsets` since the stored failover cut, report a
-        // change. The next cut then gets exact group offsets.
+        // If the mirror has gained the permission to read `__consumer_offsets` since the stored failover cut, treat the
+        // source as changed. The mirror then computes a new cut, which takes exact group offsets from that topic.
         guard !reader.isReading else {
             return then(currentPlanner()?.mirror.hasExactOffsets == true)
         }

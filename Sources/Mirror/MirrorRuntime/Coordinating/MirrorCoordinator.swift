@@ -62,7 +62,7 @@ final class MirrorCoordinator {
     /// The reason why the planned failover (`--switch`) could not make the source cluster's topics read-only or read
     /// their log end offsets, or nil.
     var fenceProblem: String?
-    /// The progress reports that the destination's brokers have most recently sent to `advance()`.
+    /// The progress reports that the destination's brokers returned for the latest query of `advance()`.
     private(set) var latestReports: [ClusterMirrorReport] = []
     private(set) var isClosed = false
     /// The revision of the mirror's metadata after the coordinator's latest change. The coordinator makes no decision
@@ -256,7 +256,9 @@ final class MirrorCoordinator {
             || planner.mirror.topics.contains { $0.state.phase == .switching }
     }
 
-    /// Returns the confirmed topology, or reads the topology from one broker if a poll or a refresh is due.
+    /// Passes the source cluster's partitions and leaders to `then`. The method uses the cached metadata if possible.
+    /// It sends a Metadata request to one source broker if the cache is outdated, or if a comparison of the configs is
+    /// due.
     private func readTopology(
         _ planner: MirrorPlanner, then: @escaping SourceCluster.Completion<ClusterTopology>
     ) {
@@ -265,8 +267,8 @@ final class MirrorCoordinator {
         {
             return then(.success(topology))
         }
-        // Use the brokers in turn, because a broker that is partitioned from its controller reports no changes. A
-        // failed round has already selected the next broker.
+        // Send each Metadata request to a different source broker, because a broker that cannot reach its controller
+        // returns stale metadata. After a failure, the next broker has already been selected.
         if roundFailure == nil { source.changeTopologySource() }
         source.topology(ofCluster: planner.mirror.definition.sourceClusterID) { [self] result in
             if let topology = result.value {

@@ -27,7 +27,8 @@ final class OffsetsReader {
         func isReady(forSourceEpoch leaderEpoch: LeaderEpoch) -> Bool { true }
 
         var gapRules: PartitionCopy.GapRules {
-            // Kafka's default of `delete.retention.ms` is far longer than the first read of a partition.
+            // Assume Kafka's default `delete.retention.ms` of 24 hours. The initial read of a partition takes far less
+            // time than that.
             .init(
                 tombstoneRetention: .hours(24), isInitialCopy: !hasCaughtUp,
                 isLogEmpty: !hasCaughtUp
@@ -139,7 +140,8 @@ final class OffsetsReader {
 
     func problem(of partition: TopicPartition) -> String? { targets[partition]?.problem }
 
-    /// Forgets the ended transactions that are not needed to compute a failover cut from the attempts in `history`.
+    /// Discards this reader's state of the completed transactions that no pending search for a failover cut needs.
+    /// `history` holds the pending attempts of these searches.
     func forgetTransactions(before history: CutHistory) {
         for (partition, target) in targets {
             let offset = history.firstNeededOffset(of: partition) ?? target.copy.position

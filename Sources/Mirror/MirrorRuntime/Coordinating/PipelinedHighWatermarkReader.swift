@@ -74,8 +74,9 @@ final class PipelinedHighWatermarkReader {
         }
     }
 
-    /// Calls its callback with a time that is not earlier than the arrival of the current response. The event loop
-    /// reads the clock only at the start of an iteration, and a response can arrive later in that iteration.
+    /// Calls `then` with a time that is at or after the arrival of the current response. `loop.now` may be too early,
+    /// because the event loop reads the clock only at the start of an iteration. The timer waits for the next
+    /// iteration.
     private func readArrivalTime(then: @escaping (Instant) -> Void) {
         loop.scheduleTimer(at: loop.now + .nanoseconds(1)) { [self] in then(loop.now) }
     }

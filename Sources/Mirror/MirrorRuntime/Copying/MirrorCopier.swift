@@ -44,7 +44,7 @@ final class MirrorCopier {
             }
         }
         copies = current
-        // Each shard gets the share of the throttle that corresponds to its share of the partitions.
+        // Divide the mirror's throttle among the broker shards, in proportion to the partitions that each shard copies.
         fetcher.bytesPerSecond = bytesPerSecond.map {
             max(1, $0 * copies.count / max(partitionCount, 1))
         }

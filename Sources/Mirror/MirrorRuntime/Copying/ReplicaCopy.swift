@@ -12,10 +12,11 @@ internal import Replicas
 internal import Replication
 internal import ServerCore
 
-/// The copy of a source partition into the log that this broker leads, during one leader epoch.
+/// The component that copies one source partition into the log that this broker leads. An instance lasts for one leader
+/// epoch.
 ///
-/// In the phase `logAlignment` the copy appends nothing. It searches for the end of the records that the log shares
-/// with the source cluster, and verifies the last shared batch.
+/// In the phase `logAlignment`, this component appends nothing. It searches for the offset up to which the local log
+/// and the source cluster's log have the same records, and verifies the last shared batch.
 final class ReplicaCopy: CopyTarget {
     private static let deniedBackoff = Duration.seconds(2)
     /// The largest number of local bytes that the `TombstoneCheck` reads for one response of the source cluster.
@@ -28,13 +29,13 @@ final class ReplicaCopy: CopyTarget {
     var problem: String?
     var retryTime = Instant.zero
     private let leaderEpoch: LeaderEpoch
-    /// The offset from which `copy` has started.
+    /// The offset at which the state machine `copy` began to fetch from the source cluster.
     private var start: Offset
     /// The end offset of the records that both clusters have, or nil until the source cluster has confirmed that
     /// offset. Only the phase `logAlignment` sets this value.
     private var sharedEnd: Offset?
-    /// The log end offset before the latest append. The next fetch waits until this offset is committed, so that the
-    /// followers do not fall behind.
+    /// The log end offset before the latest append. The next fetch from the source cluster waits until the high
+    /// watermark has reached this offset, so that this cluster's followers do not fall behind.
     private var previousEnd = Offset.zero
     /// True after a failed append or read of the local log. This object must then be replaced, because its position may
     /// differ from the log end offset.
@@ -134,8 +135,8 @@ final class ReplicaCopy: CopyTarget {
     }
 
     func append(_ append: PartitionCopy.Append) {
-        // Continue the check for missed tombstones only after a response without offset gaps, because each further gap
-        // can restart the check.
+        // Let the next fetch continue the check for missed tombstones only if this response has no offset gaps, because
+        // each new gap can restart that check.
         isCheckNext = !append.hasGaps
         // The source cluster may have deleted all records that the check for missed tombstones had not compared yet.
         copy.check?.skip(to: partition.log.logStartOffset)
@@ -161,9 +162,9 @@ final class ReplicaCopy: CopyTarget {
         }
     }
 
-    /// True if this cluster has deleted records since the failover that both clusters had, and that the source cluster
-    /// still has. The failback must then copy the whole log. The value is false if the first remaining batch has
-    /// exceeded the retention time, because the deleted records have then expired too.
+    /// True if this cluster has deleted old records since the failover, but the source cluster still has these records.
+    /// The failback must then copy the whole log. The value is false if the first batch of the local log has exceeded
+    /// the retention time, because the deleted records have then expired too.
     private var lacksSharedRecords: Bool {
         let log = partition.log
         guard copy.sourceStart < min(log.earliestOffset, start) else { return false }
@@ -176,7 +177,7 @@ final class ReplicaCopy: CopyTarget {
             let expiry = partition.context.loop.wallTime.rawValue - retention.inMilliseconds
             return first.maxTimestamp.rawValue > expiry
         } catch {
-            // Copy the whole log again, which also replaces the batch that cannot be read.
+            // The first local batch is unreadable. Copy the whole log again, which also replaces that batch.
             return true
         }
     }
@@ -216,8 +217,8 @@ final class ReplicaCopy: CopyTarget {
 
     func check(_ response: PartitionCopy.Response) {
         isCheckNext = false
-        // If the log start offset has moved during the fetch, ignore the response. The next call of `append` moves the
-        // check to that offset.
+        // Ignore the response if the log start offset has passed the position of the `TombstoneCheck` during the fetch.
+        // The next call of `append` moves the position to the log start offset.
         guard isCurrent, copy.check?.position ?? .none >= partition.log.logStartOffset else {
             return
         }
@@ -311,9 +312,9 @@ final class ReplicaCopy: CopyTarget {
                 + "with --yes."
             return report.isFailed = true
         }
-        // Fail if the log has records that the `--start` command did not count. The topic was still writable when the
-        // command counted the records. The command also assumes that the former source of a planned failover has
-        // received only transaction markers.
+        // Fail if this cluster has records of its own that the `--start` command did not report to the operator. The
+        // command can miss records, because the topic was still writable when it compared the log end offsets. It also
+        // assumes that the former source of a planned failover has received only transaction markers.
         let ownStart = max(Offset(mirror.cut.ownRecordsOffset), partition.log.logStartOffset)
         guard mirror.topic.isConfirmed || partition.hasOnlyMarkers(from: ownStart) else {
             report.problem =

@@ -62,11 +62,12 @@ final class SourceFetcher {
     private static let smallResponseBytes = 256 << 10
     private static let retryBackoff = Duration.milliseconds(200)
     private static let overdueInterval = Duration.seconds(1)
-    /// The range of the time between two Metadata requests while all fetches succeed. Within that range, the time grows
-    /// with the size of the response.
+    /// The minimum and maximum interval between two Metadata requests while all fetches succeed. Between these limits,
+    /// the interval grows with the number of partitions in the Metadata response.
     private static let refreshIntervals = Duration.seconds(10)...Duration.seconds(60)
     private static let refreshIntervalPerPartition = Duration.milliseconds(60)
-    /// The longest time for which the source delays an empty response.
+    /// The maximum wait time of a Fetch request, for which the source broker may delay its response if it has no new
+    /// records.
     private static let fetchWait = Duration.milliseconds(500)
 
     /// This fetcher's share of the mirror's throttle, or nil for no limit.
@@ -145,8 +146,9 @@ final class SourceFetcher {
         schedulePoll(at: loop.now)
     }
 
-    /// Groups the partitions by their leader in the source cluster. A partition is not fetched if its leader is stale
-    /// or its topic was recreated, because the response could be mistaken for a loss of records.
+    /// Groups the partitions by their leader in the source cluster. The method skips a partition if the source's leader
+    /// epoch is lower than the epoch of the copied records, or if the source has recreated the topic. A Fetch response
+    /// for such a partition could be mistaken for a loss of records.
     private func groupByLeader() {
         for leader in leaders.values { leader.targets = [] }
         guard let topology else { return }
@@ -171,8 +173,9 @@ final class SourceFetcher {
         }
     }
 
-    /// Returns true if the client has opened a connection since the last call. A source broker may then have restarted
-    /// with other records.
+    /// Returns true if the client has opened a connection since the last call. A new connection can mean that a source
+    /// broker has restarted with a different log, so the method makes each partition compare its log with the source
+    /// again.
     private func noteNewConnections() -> Bool {
         guard source.admin.connectionCount != connectionCount else { return false }
         connectionCount = source.admin.connectionCount
@@ -282,7 +285,8 @@ final class SourceFetcher {
         for fetch in fetches where assigned.contains(ObjectIdentifier(fetch.target)) {
             let (target, request) = (fetch.target, fetch.request)
             guard let found = results.values[request.partition] else {
-                // A broker that throttles this client omits partitions without an error.
+                // Back off only if the request has failed. A source broker that throttles this client also omits
+                // partitions from its response, which is not an error.
                 if let failure = results.failure { backOff(target, "\(failure)") }
                 continue
             }

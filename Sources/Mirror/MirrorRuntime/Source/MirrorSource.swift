@@ -15,8 +15,8 @@ struct MirrorSource {
 
     /// The time limit of a request that transfers no records.
     static let controlTimeout = Duration.seconds(5)
-    /// The time after which the search for a failover cut ignores a source broker that does not respond. A partition
-    /// that this broker leads still gets no new cut.
+    /// The time after which the search for a failover cut continues without a source broker that does not respond. The
+    /// partitions that the unresponsive broker leads get no new cut.
     private static let failureTimeout = Duration.seconds(10)
 
     let definition: ClusterMirrorDefinition
@@ -48,7 +48,8 @@ struct MirrorSource {
             warnings = try configure(&client, properties)
             client.bootstrapServers = try ServerAddress.list(servers)
         } catch {
-            // A client without addresses connects to no server, so it cannot fall back to weaker security.
+            // Give the client no addresses, so that it cannot connect without the security settings that have failed to
+            // load.
             client.bootstrapServers = []
             clientProblem = "The mirror's properties cannot be used: \(error)"
         }

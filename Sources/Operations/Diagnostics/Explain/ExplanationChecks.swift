@@ -12,7 +12,8 @@ enum ExplanationChecks {
     /// Returns the findings about the examined partitions, with causes before their consequences.
     static func partitionFindings(_ evidence: ExplanationEvidence) -> [HealthFinding] {
         let general = clusterFindings(evidence)
-        // Put the findings about the followers' progress before the less specific warnings about their partitions.
+        // Insert the findings about lagging followers before the warnings about the affected partitions, because these
+        // warnings are less specific.
         let lag = general.firstIndex { $0.severity < .error && $0.broker == nil } ?? general.count
         return general[..<lag] + laggingFollowerFindings(evidence) + general[lag...]
             + openTransactionFindings(evidence)

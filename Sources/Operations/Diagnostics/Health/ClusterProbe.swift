@@ -229,8 +229,8 @@ package actor ClusterProbe {
                     round.quorums[address] = result
                     outstanding.remove(address)
                 case .overdue:
-                    // Record a timeout for each server that has not responded. If the task was cancelled, the requests
-                    // report their own cancellation errors instead.
+                    // The time limit has expired, so store a timeout error for each server that has not responded. If
+                    // the task was cancelled, the requests report their own cancellation errors instead.
                     for address in outstanding
                     where round.clusters[address] == nil && !Task.isCancelled {
                         round.clusters[address] = .failure(

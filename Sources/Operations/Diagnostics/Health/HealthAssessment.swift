@@ -13,7 +13,8 @@ package struct HealthAssessment: Sendable {
     package var unavailable: [HealthFinding] = []
     package var isQuorumLost = false
 
-    /// True if a suspected failure is based only on a timeout, so that a longer wait may still bring a response.
+    /// True if a suspected failure is based only on a request that has timed out. The server may then still respond if
+    /// the tool waits longer.
     package var hasTimeouts: Bool { suspected.contains(where: \.reportsMissingHealthData) }
 
     /// All health findings, with root causes before their consequences.

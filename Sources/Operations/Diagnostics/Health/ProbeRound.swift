@@ -117,10 +117,11 @@ package struct ProbeRound: Sendable {
         return snapshot
     }
 
-    /// Returns the result of DescribeQuorum for `source`.
+    /// Returns the result of the DescribeQuorum request to the server `source`.
     ///
-    /// A standby controller rejects DescribeQuorum. If that controller knows an active controller and a request to
-    /// another server has timed out, this method returns the timeout instead of the rejection.
+    /// A standby controller always rejects DescribeQuorum, so its rejection does not show that the quorum is lost. If
+    /// the standby controller reports that an active controller exists, and a request to another server has timed out,
+    /// this method returns that timeout instead of the rejection.
     private func quorumResult(of source: (address: ServerAddress, cluster: ClusterDescription))
         -> Result<QuorumDescription, ClientError>
     {

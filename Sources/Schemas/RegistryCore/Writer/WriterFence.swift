@@ -8,18 +8,21 @@ public struct FencedBatch: Hashable, Sendable {
     public let records: [EncodedRecord]
 }
 
-/// The state machine that allows only one instance to append to the schemas topic (docs/design/schema-registry.md).
+/// The state machine that allows only one schema registry instance to append to the schemas topic
+/// (docs/design/schema-registry.md).
 ///
-/// All instances write as the same idempotent producer. An instance *claims* the topic by appending a record with the
-/// next producer epoch. From then on, the broker rejects the batches of all earlier epochs (KIP-360). An instance that
-/// reads its own claim as the last claim has therefore read every record that other instances can ever append, until
-/// the next claim. Safety does not depend on the election, which only keeps instances from fencing each other in turns.
+/// All instances write as the same idempotent producer. An instance becomes the writer by appending a *claim*, which is
+/// a record with the next producer epoch. From then on, the broker rejects the batches of all earlier epochs (KIP-360).
+/// Once an instance has read its own claim as the last claim in the topic, it has read all records of other instances,
+/// and no other instance can append without a new claim. Safety does not depend on the election of the writer, which
+/// only keeps the instances from fencing each other repeatedly.
 ///
-/// The fencing token in a claim encodes the producer ID and the 15 bits of the epoch. The last epoch of a producer ID
-/// is claimed but never used, which fences that producer ID before the next one starts.
+/// A claim contains a fencing token, which encodes the producer ID and the 15 bits of the epoch. The highest epoch of a
+/// producer ID is used only for a claim, which fences that producer ID before the next producer ID is used.
 ///
-/// The last claim in the log is only a hint for the next token, because it may be forged or lost to compaction. If the
-/// hint is wrong, the broker's responses lead to a usable token after a few claims per producer ID that has been used.
+/// The last claim in the log is only a hint for the next token, because a claim may be forged or lost to compaction. If
+/// the hint is wrong, the instance finds a usable token from the broker's responses. That takes a few claims for each
+/// producer ID that has been used.
 public struct WriterFence: Sendable {
     /// The first producer ID that writers use. Controllers allocate IDs from 0 upwards and never reach this ID.
     private static let firstProducerID: Int64 = 0x7352 << 48

@@ -19,7 +19,8 @@ struct ControlPlaneHealthData: Sendable {
     init(of controlPlane: ControlPlane, _ node: Node) {
         let (raft, loop) = (controlPlane.quorum.raft, controlPlane.loop)
         image = controlPlane.publisher.image
-        // The lease lapses briefly during a controller failover, so the check allows one second.
+        // The broker's lease, which heartbeat responses renew, lapses briefly during a controller failover. The check
+        // therefore tolerates a lapse of one second.
         hasCurrentMetadata =
             raft.isLeader || node.isOpen && node.lease.isRenewing(at: loop.now - .seconds(1))
         let reachesNoLeader =

@@ -5,8 +5,8 @@ internal import Model
 internal import ServerCore
 internal import Telemetry
 
-/// The builder of the series for the size, the free space and the journal of the log directories. It reports the latest
-/// measurements of the `DiskSpaceMonitor`.
+/// The builder of the metric samples for each log directory's total space, free space and journal size. It reports the
+/// latest measurements of the `DiskSpaceMonitor`.
 struct DiskSpaceSeries {
     let node: Node
     let directories: [LogDirectoryHandle]

@@ -29,7 +29,7 @@ final class ReplicaCatchUpCheck: Sendable {
         }
         let bound = LoopBound(done, on: loop)
         shard.post { [self] shard in
-            // The data loop only copies the metadata image, and the caller's loop examines the partitions.
+            // The shard's event loop only copies the metadata image. The partitions are examined on the caller's loop.
             let image = shard.context.image
             bound.post { [self] done in done(problem(in: image)) }
         }

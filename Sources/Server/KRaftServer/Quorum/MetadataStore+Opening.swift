@@ -58,13 +58,14 @@ extension MetadataStore {
         }
     }
 
-    /// Creates or removes the marker files that restrict the elections of a controller that may have lost records or
-    /// its vote (docs/design/quorum.md and decision 0146). Call this before the Raft state machine is created.
+    /// Creates or removes the marker files that restrict how this controller takes part in elections if it may have
+    /// lost metadata records or its stored vote (docs/design/quorum.md and decision 0146). Call this method before the
+    /// Raft state machine is created.
     ///
     /// - Parameter partitionDirectories: The log directories that hold the node's partitions. If the metadata log is
-    ///   empty, a partition log proves that the node has lost its metadata, unless a restore wrote the partition log. A
-    ///   node without partition logs may be new.
-    /// - Returns: True if the log is shorter than it was in an earlier run of the node.
+    ///   empty although a partition log exists, the node has lost its metadata, unless the partition log was restored
+    ///   from a backup. A node without partition logs may be new.
+    /// - Returns: True if the metadata log is shorter than it was in an earlier run of the node.
     @discardableResult
     package func updateMarkers(
         _ configuration: NodeConfiguration, partitionDirectories: [String]

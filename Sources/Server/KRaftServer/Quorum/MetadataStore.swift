@@ -72,7 +72,8 @@ package final class MetadataStore {
                 .metadata, topicID: .metadata, in: files.directory, configuration: segments,
                 salvage: salvage,
                 on: fileSystem, now: now)
-            // Any loss is already recorded in the data loss marker, so the log does not need to track the loss as well.
+            // If the log has lost records, the `DataLossMarker` file already shows that, so clear the log's own loss
+            // state.
             try log.clearLoss()
             // Flush the recovered log, because elections must be based on durable data.
             try log.flush()

@@ -113,8 +113,8 @@ package final class RaftClient {
         at firstOffset: Offset? = nil
     ) throws(ProposeError) -> Offset {
         precondition(!records.isEmpty, "an append must contain records")
-        // The loop repeats only if a change of the voter set has taken the offset. Each such change needs at least one
-        // commit, so the loop cannot spin.
+        // This `while` loop repeats only if a voter set change has taken the offset for which the batches were encoded.
+        // Each voter set change needs at least one Raft commit, so the loop cannot spin.
         while true {
             let base = firstOffset ?? appendQueue.nextOffset
             let (batches, end): ([SharedBytes], Offset)

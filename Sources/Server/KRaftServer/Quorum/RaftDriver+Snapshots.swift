@@ -8,8 +8,8 @@ internal import Raft
 internal import ServerCore
 internal import Telemetry
 
-/// Local snapshots (KIP-630). The snapshot thread writes the image. The driver then notifies the Raft state machine and
-/// deletes obsolete snapshots and log segments.
+/// The methods that write local metadata snapshots (KIP-630). The snapshot thread writes the metadata image to a file.
+/// The driver then notifies the Raft state machine, and deletes obsolete snapshots and log segments.
 extension RaftDriver {
     private func committedBytes(from offset: Offset) -> Int64 {
         do throws(LogError) {

@@ -134,8 +134,8 @@ package final class RaftDriver {
         run()
     }
 
-    /// Passes an event to the state machine ahead of all pending effects and events. Used for the result of the current
-    /// effect and for the controller's batches.
+    /// Passes an event to the Raft state machine ahead of all pending effects and events. The driver uses this method
+    /// to report the result of the effect that it is executing, and the batches that it has written for the controller.
     func handleFirst(_ event: @escaping Event) {
         urgent.append(event)
         run()
@@ -170,7 +170,8 @@ package final class RaftDriver {
     private func step(_ event: Event) {
         lastEventTime = loop.now
         event(&raft, lastEventTime, &effects)
-        // Publish the loss of the leadership to the other event loops before any effect announces it to another node.
+        // If this node has lost the leadership, make that visible to its other event loops before any message announces
+        // the loss to another node.
         if let activeTerm, query({ !$0.isLeader || $0.term != activeTerm }) {
             self.activeTerm = nil
             appendQueue.reset(term: nil, nextOffset: .zero)

@@ -5,13 +5,15 @@ private import Synchronization
 /// The table of broker sessions with which the quorum loop responds to heartbeats while the controller is busy
 /// (decision 0510). Thread-safe.
 ///
-/// The controller still handles every heartbeat, in the order of arrival. A broker's session is *open* from the
-/// controller's first response as an unfenced broker until the controller decides to fence or replace the broker. Two
-/// rules ensure that a lease from this table expires before the fencing:
+/// The controller still handles every heartbeat, in the order of arrival. A broker's session *opens* when the
+/// controller first responds that the broker is unfenced. The session closes when the controller decides to fence or
+/// replace the broker. Each response from this table renews the broker's lease, and two rules ensure that the lease
+/// expires before the broker is fenced:
 ///
 /// - The controller cannot close a session while a heartbeat of that broker is queued. The controller's session
 ///   timeouts therefore take into account every heartbeat that was answered from the table.
-/// - The table answers no heartbeat while a queued heartbeat requests a change, because that change may be a fencing.
+/// - The table answers no heartbeat of a broker while a queued heartbeat of that broker requests a state change,
+///   because that change may be a fencing.
 package final class BrokerSessionTable: Sendable {
     /// The controller's latest heartbeat response to an unfenced broker. The quorum loop may send this response again
     /// while the controller is busy.
@@ -20,7 +22,7 @@ package final class BrokerSessionTable: Sendable {
         package let reply: BrokerHeartbeatReply
         /// The last committed offset of the metadata log at the time of the response.
         package let committedOffset: Offset
-        /// The offline directories that the broker had reported.
+        /// The offline log directories that the broker reported in the heartbeat to which `reply` responded.
         let offlineDirectories: [DirectoryID]
     }
 
@@ -32,8 +34,8 @@ package final class BrokerSessionTable: Sendable {
         /// can respond to it.
         fileprivate let requestsChange: Bool
 
-        /// The earliest time at which the voters must have confirmed this controller's leadership for the response to
-        /// renew the broker's lease (decision 0010).
+        /// The response to this heartbeat may renew the broker's lease only if the voters have confirmed this
+        /// controller's leadership at this time or later (decision 0010).
         package var confirmationMin: Instant { arrival - ControllerSettings.confirmationAgeMax }
     }
 
@@ -84,8 +86,8 @@ package final class BrokerSessionTable: Sendable {
         }
     }
 
-    /// Stores the controller's response to the broker that sent `request`, so that the quorum loop may repeat the
-    /// response. The record that unfenced the broker must be committed.
+    /// Stores the controller's response to the heartbeat `request`, so that the quorum loop may repeat the response for
+    /// later heartbeats. Call this method only after the metadata record that unfenced the broker has been committed.
     func open(_ request: BrokerHeartbeat, _ grant: Grant) {
         update(Key(request)) { $0.grant = grant }
     }

@@ -126,9 +126,9 @@ extension ControllerDriver {
         switch predecessor {
         case .steppedDown(let instant): controller.previousControllerResigned(at: instant)
         case .lost(let leader) where !leader.hasExited:
-            // The previous controller may still be running. It can renew broker leases until the voters' last
-            // confirmation of its leadership is too old, so treat that time as its resignation
-            // (docs/design/replication.md).
+            // The previous controller may still be running, and can renew broker leases for up to `confirmationAgeMax`
+            // after the voters last confirmed its leadership. Treat the end of that period as the time of its
+            // resignation (docs/design/replication.md).
             controller.previousControllerResigned(
                 at: loop.now + ControllerSettings.confirmationAgeMax)
         case .lost(let leader):
@@ -217,11 +217,12 @@ extension ControllerDriver {
     package typealias Operation<Value: Sendable> =
         (inout Controller, Instant) throws(ControllerError) -> ControllerResult<Value>
 
-    /// Runs a controller operation and calls `completion` once its records are committed.
+    /// Runs a controller operation, and calls `completion` once the operation's metadata records are committed.
     ///
     /// - Parameters:
     ///   - commitTimeout: How long to wait for the commit.
-    ///   - firstOffset: The value of `nextOffset`, if the operation's records depend on it.
+    ///   - firstOffset: The offset that the first record must get. Pass `nextOffset` if the contents of the records
+    ///     depend on that offset.
     ///   - onTimeout: Builds the response after a timeout from the operation's response and the error. If nil, a
     ///     timeout fails the whole request.
     package func execute<Value>(
@@ -362,7 +363,7 @@ extension ControllerDriver {
         if sessions.grant(for: heartbeat) != nil, controller.lastPendingOffset == pendingBefore,
             reply.logEndRequests.isEmpty
         {
-            // The response does not depend on the uncommitted records of other operations.
+            // Respond without waiting for a metadata commit, because the response depends on no uncommitted record.
             confirm(reply, to: heartbeat, respond)
         } else if deferred.isFull {
             respond(.failure(Self.overloaded))

@@ -17,7 +17,7 @@ package protocol MetadataLogWriter: AnyObject {
         in term: Term, since time: Instant, _ completion: @escaping (Bool) -> Void)
 
     /// Appends control records with the new `kraft.version` and the voter set. `completion` receives the offset of the
-    /// last record before that record is reported as committed.
+    /// last control record. It is called before the quorum listener is notified that this record is committed.
     func raiseKRaftVersion(
         to level: Int16, _ completion: @escaping (Result<Offset, ControllerError>) -> Void)
 

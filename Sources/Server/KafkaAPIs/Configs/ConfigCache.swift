@@ -18,7 +18,8 @@ struct ConfigCache {
 
     private struct Entry {
         let configs: [Config]
-        /// The result for a request that names no keys, which omits Martlet's stored state.
+        /// The result for a request that lists no config keys. This result omits the configs in which Martlet stores
+        /// internal state.
         let settings: [Config]
         /// The index of each config in the cached result, by config name. Built when a request first selects specific
         /// keys.

@@ -15,10 +15,10 @@ internal import WireMessages
 ///
 /// | Message | Request | Required permission on the cluster |
 /// |---|---|---|
-/// | A command that describes mirrors | DescribeCluster | DESCRIBE |
-/// | Any other command | DescribeCluster | ALTER |
-/// | A query of another broker | DescribeCluster | CLUSTER_ACTION |
-/// | A change | AssignReplicasToDirs | CLUSTER_ACTION |
+/// | An operator's command that describes mirrors | DescribeCluster | DESCRIBE |
+/// | Any other command of an operator | DescribeCluster | ALTER |
+/// | A progress query from another broker | DescribeCluster | CLUSTER_ACTION |
+/// | A metadata change that a broker sends to the controller | AssignReplicasToDirs | CLUSTER_ACTION |
 enum ClusterMirrorHandler {
     /// Handles the cluster mirror command or query in the tagged fields of a DescribeCluster request. Returns false if
     /// the request contains neither.

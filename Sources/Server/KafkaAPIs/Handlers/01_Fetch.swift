@@ -140,8 +140,8 @@ enum FetchHandler {
             } else if let id = topic?.id {
                 let key = PartitionKey(id, target.key.partition)
                 target.isFollowerDiskFull = isFollowerDiskFull
-                // Only a broker may mark a fetch as a copy of the log, because that mark delays the removal of
-                // tombstones.
+                // Only a broker may mark a fetch as part of a log rebuild, because such a fetch makes the leader delay
+                // the removal of tombstones.
                 if !isByNode { target.logCopy = nil }
                 found.append(ResolvedFetchPartition(index: index, key: key, target: target))
             } else {

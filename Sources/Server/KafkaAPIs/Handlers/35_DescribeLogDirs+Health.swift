@@ -51,8 +51,8 @@ extension Shard {
         let (node, loop, storage) = (context.node, context.loop, replicaManager.storage)
         let deadline = loop.now + Self.scanWaitMax
         func respondAfterScans() {
-            // Wait for a pending scan of the set-aside store, because the scan may report records that this broker has
-            // lost.
+            // Wait for a pending scan of the set-aside store, which keeps records that were removed from the logs. The
+            // scan may show that this broker has lost records.
             if node.configuration.isBroker, node.state == .running,
                 node.setAside.pendingScanCount > 0, loop.now < deadline
             {

@@ -167,8 +167,8 @@ extension RequestScope {
 
 extension ResponseMessage {
     /// True if the response contains NOT_CONTROLLER, because the controller resigned or could not write its log before
-    /// it completed the request. Such a failure affects all valid resources of the request, so checking the first
-    /// errors of the response is enough.
+    /// it completed the request. `ResponseErrors` keeps only the first errors of a response. These errors suffice,
+    /// because such a failure affects all valid resources of the request.
     fileprivate var reportsNotController: Bool {
         var errors = ResponseErrors()
         collectErrors(into: &errors)

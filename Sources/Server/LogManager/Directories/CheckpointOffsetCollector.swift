@@ -9,7 +9,8 @@ package final class CheckpointOffsetCollector {
         var offsets: Offsets = [:]
         /// Directories in which a log could not be closed.
         var failed: Set<DirectoryID> = []
-        /// For each directory, the closed logs that prevent its hand-over to Apache Kafka.
+        /// For each log directory, the closed logs that are incomplete or damaged. Apache Kafka must not start on a
+        /// directory that has such a log.
         var obstacles: [DirectoryID: [HandOverObstacle]] = [:]
     }
 

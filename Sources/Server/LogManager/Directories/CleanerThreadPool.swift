@@ -56,7 +56,8 @@ package final class CleanerThreadPool: Sendable {
         }
     }
 
-    /// Runs on the background thread, because creating a thread opens the log directory, which can block.
+    /// Returns the cleaner thread for the next step of the log `name`. This method runs on the directory's background
+    /// thread, because creating a thread opens the log directory, which can block.
     private func assignThread(to name: TopicPartition, threadCount: Int) -> any Flusher {
         state.withLock { state in
             let index =

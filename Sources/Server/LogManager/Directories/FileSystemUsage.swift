@@ -6,16 +6,18 @@ package struct FileSystemUsage: Equatable, Sendable {
     /// The scarcity of bytes or inodes. At each higher level, the node deletes more of the data that it need not keep.
     enum Pressure: Comparable {
         case ample
-        /// The node removes the files that it can lose without harm: deleted segments and logs that wait for
-        /// `file.delete.delay.ms`, set-aside copies that contain no lost records, and segments that are in tiered
-        /// storage.
+        /// The node removes the files that it can lose without harm:
+        /// - deleted segments and deleted logs that are waiting for `file.delete.delay.ms`
+        /// - copies of removed records (set-aside entries) whose removal from the log has lost no data
+        /// - local segments that are also in tiered storage
         case low
         /// The node also removes the retained logs of deleted topics, oldest first.
         case critical
     }
 
-    /// The caps on the thresholds for `critical` pressure. The threshold for free bytes or free inodes is a tenth of
-    /// the total, but at most the cap. The threshold for `low` pressure is one and a half times as high.
+    /// The upper limits of the thresholds for `critical` pressure. The threshold for free bytes or free inodes is a
+    /// tenth of the file system's total, but at most this limit. The threshold for `low` pressure is 1.5 times the
+    /// threshold for `critical` pressure.
     static let criticalBytesMax: Int64 = 4 << 30
     static let criticalInodesMax: Int64 = 100_000
     /// The number of free inodes that a full directory needs before it accepts appends again. This number suffices for

@@ -42,8 +42,10 @@ package final class LogDirectoryHandle: Sendable {
     private let storedReserve = Mutex<DiskReserve?>(nil)
     private let isSyncDue = Atomic<Bool>(false)
 
+    /// Creates the handle of one log directory.
+    ///
     /// - Parameter makeThread: Creates the `writer` thread or a cleaner thread. If this parameter is nil, the
-    ///   background thread also does their work.
+    ///   `background` thread also does the work of the writer thread and of the cleaner threads.
     init(
         id: DirectoryID, path: String, flusher: any Flusher, background: any Flusher,
         journal: Journal? = nil, makeThread: (@Sendable () -> any Flusher)? = nil
@@ -117,7 +119,8 @@ package final class LogDirectoryHandle: Sendable {
         set { storedReserve.withLock { $0 = newValue } }
     }
 
-    /// The budget in which logs may keep small batches in memory, or nil while disk space is scarce.
+    /// The memory budget for small batches that the logs have not yet written to their segment files, or nil while disk
+    /// space is scarce.
     package var tailBudget: TailBudget? {
         isLowOnSpace ? nil : storedReserve.withLock { $0?.tails }
     }
@@ -158,7 +161,8 @@ package final class LogDirectoryHandle: Sendable {
     func applyMeasurement(_ usage: FileSystemUsage) throws(FileError) -> Bool {
         low.store(usage.pressure >= .low, ordering: .relaxed)
         guard isFull, hasSpaceForAppends(usage) else { return false }
-        // Stay full until all in-memory batches have been written, because these batches need the free space first.
+        // The directory stays marked as full until the logs have written all batches that they hold in memory, because
+        // these batches need the free space before any new append does.
         guard reserve?.tails.usedBytes ?? 0 == 0 else { return false }
         try reserve?.allocate()
         return full.exchange(false, ordering: .acquiringAndReleasing)
@@ -235,7 +239,7 @@ package final class LogDirectoryHandle: Sendable {
 
     // MARK: Journal
 
-    /// The divisor that limits the journal to a fraction of its file system.
+    /// The journal may use at most the size of its file system divided by this value.
     private static let diskToJournalRatio: Int64 = 16
 
     /// Empties the journal, so that it accepts new entries. The previous process's entries must have been replayed and

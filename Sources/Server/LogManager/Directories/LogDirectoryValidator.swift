@@ -61,8 +61,8 @@ struct LogDirectoryValidator {
         return found
     }
 
-    /// Returns true if the directory has a `DiskReserve`, which lets it start on a full disk. An
-    /// unreadable reserve counts as none.
+    /// Returns true if the directory has a `DiskReserve`, which lets the node start although the disk is full. Returns
+    /// false if the reserve file cannot be read.
     private func hasReserve(_ path: String) -> Bool {
         do throws(FileError) {
             return try DiskReserve.size(in: path, on: fileSystem) != nil

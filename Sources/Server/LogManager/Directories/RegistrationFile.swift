@@ -23,19 +23,19 @@ package struct StoredRegistration: Hashable, Sendable {
 /// The `.martlet_registration` file in each log directory, which stores the broker epoch under which the directory is
 /// in use.
 ///
-/// Kafka has only the clean shutdown marker, and assumes that any other shutdown may have lost the log's tail
-/// (KIP-966). Martlet syncs before it acknowledges, so a killed broker that restarts with the same directories has
-/// every acknowledged record. It reports the stored epoch and remains eligible for leadership.
+/// Kafka has only the clean shutdown marker, and assumes that any other shutdown may have lost the latest records of a
+/// log (KIP-966). Martlet syncs before it acknowledges, so a killed broker that restarts with the same directories has
+/// every acknowledged record. Such a broker reports the stored epoch and remains eligible for leadership.
 ///
-/// A process cannot know whether its registration succeeded until the response arrives. It therefore stores its
-/// incarnation ID before it registers, and is not unfenced until it has stored the response. If it is killed in
-/// between, the next process registers with the same incarnation ID and receives the epoch.
+/// The outcome of a registration is unknown until the controller's response arrives. A broker process therefore stores
+/// its incarnation ID before it registers, and is not unfenced until it has stored the response. If the process is
+/// killed in between, the next process registers with the same incarnation ID and receives the epoch.
 ///
-/// The file contains the epoch, the incarnation ID if any, and one line per directory with its ID and path. That list
-/// lets a node identify a directory whose disk has failed. A controlled shutdown replaces the epoch with the word
-/// `stopping`, and keeps the list.
+/// The file contains the epoch, the incarnation ID if any, and one line per directory with the directory's ID and path.
+/// That list lets a node identify a directory whose disk has failed. A controlled shutdown replaces the epoch with the
+/// word `stopping`, and keeps the list.
 ///
-/// The word `journal` follows the epoch if the directory has a journal, so that a restart notices a missing journal.
+/// The word `journal` follows the epoch if the directory has a journal, so that a restart detects a missing journal.
 package struct RegistrationFile: Sendable {
     static let name = LogDirectory.registrationFileName
     private static let incarnationPrefix = "incarnation "
@@ -66,7 +66,8 @@ package struct RegistrationFile: Sendable {
         }
     }
 
-    /// Returns the stored registration, or nil if it was withdrawn, or if the file is missing or unreadable.
+    /// Returns the stored broker registration. Returns nil if a controlled shutdown has removed the registration from
+    /// the file (`withdraw`), or if the file is missing or unreadable.
     package func read() -> StoredRegistration? {
         let lines = lines
         guard let epoch = lines.first.flatMap({ Int64($0.prefix { $0 != " " }) }) else {
@@ -106,15 +107,16 @@ package struct RegistrationFile: Sendable {
         try write([epoch] + (attempt ?? []), directories)
     }
 
-    /// Removes the registration durably, after which only a clean shutdown marker preserves the epoch. Blocks on disk
-    /// I/O.
+    /// Durably removes the broker epoch from the registration file, and keeps the list of directories. Afterwards, only
+    /// a clean shutdown marker preserves the broker epoch. Blocks on disk I/O.
     ///
     /// - Parameter directories: All directories of the node, including the failed directories.
     package func withdraw(keeping directories: [LogDirectoryHandle]) throws(FileError) {
         try write([Self.withdrawnEpoch], directories)
     }
 
-    /// Replaces the file, or deletes it if the disk is full, so that a stale registration is never used.
+    /// Replaces the contents of the registration file. If the disk is full, this method deletes the file instead, so
+    /// that an outdated registration is never used.
     private func write(_ firstLines: [String], _ directories: [LogDirectoryHandle])
         throws(FileError)
     {

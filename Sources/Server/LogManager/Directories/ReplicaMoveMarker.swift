@@ -1,11 +1,13 @@
 package import Model
 package import Ports
 
-/// An empty marker file in the directory that a replica has moved out of. Its name records the destination:
-/// `martlet_moved.<topic id>.<partition>.<directory id>`. It is deleted once the controller has recorded the move.
+/// An empty marker file in the log directory that a replica has moved out of. The file name identifies the destination:
+/// `martlet_moved.<topic id>.<partition>.<directory id>`. The file is deleted once the controller has recorded the
+/// move.
 ///
-/// Without it, a node that starts with the new directory offline would create an empty log in the old one, where the
-/// controller still considers the replica in sync. The file is not hidden, so that `cp -a old/* new/` copies it.
+/// Without the file, a node that starts while the new directory is offline would create an empty log in the old
+/// directory. The controller would still consider that replica in sync. The file is not hidden, so that `cp -a old/*
+/// new/` copies it.
 package struct ReplicaMoveMarker: Hashable, Sendable {
     private static let prefix = "martlet_moved"
 

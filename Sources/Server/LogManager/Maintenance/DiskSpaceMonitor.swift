@@ -44,13 +44,16 @@ package final class DiskSpaceMonitor: Sendable {
     /// Starts the periodic measurements. Call this method on the metadata loop.
     package func start() { scheduleCheck(lowCheckCount: 0) }
 
-    /// Permits the monitor to free space in `directories`, and to reopen these directories for writes.
+    /// Called once the logs in `directories` are open. From then on, the monitor may free space in these directories,
+    /// and may let a full directory accept writes again.
     package func logsLoaded(in directories: [LockedLogDirectory]) {
         loadedDirectories.withLock { $0 = directories.map(\.handle) }
     }
 
     package func stop() { isStopped.store(true, ordering: .releasing) }
 
+    /// Schedules the next check of the directories' free space.
+    ///
     /// - Parameter lowCheckCount: The number of consecutive checks in which a directory was low on space.
     private func scheduleCheck(lowCheckCount: Int) {
         let loop = node.world.metadataLoop

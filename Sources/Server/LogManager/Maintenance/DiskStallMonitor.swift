@@ -62,7 +62,8 @@ package final class DiskStallMonitor {
         }
     }
 
-    /// Checks all directories now, and calls `checked`.
+    /// Checks all directories for stalled syncs now. Then calls the `checked` callback, whose argument is true if the
+    /// broker should be fenced.
     package func check() {
         for index in directories.indices { update(&directories[index]) }
         let stalled = directories.filter { $0.stalledSince != nil }

@@ -31,7 +31,8 @@ package final class LogMaintenanceScheduler {
     /// The earliest time for the next periodic high watermark checkpoint of each directory.
     private var nextHighWatermarkCheckpoint: [DirectoryID: Instant] = [:]
 
-    /// Returns the offset that the high watermark checkpoints store for the metadata log, or zero to store none.
+    /// Returns the metadata log's offset for the high watermark checkpoint files. If the result is zero, these files
+    /// get no entry for the metadata log.
     package var metadataEnd: () -> Offset = { .zero }
 
     package init(
@@ -282,7 +283,8 @@ package final class LogMaintenanceScheduler {
     private func checkpointRecovery() {
         let me = LoopBound(self, on: loop)
         for shard in shards { shard.post { $0.begin(.checkpoints) } }
-        // Give the syncs time to finish. A checkpoint pass that takes longer requests another write when it ends.
+        // Delay the write of the checkpoint files, so that the log syncs have time to finish. A shard whose syncs take
+        // longer requests another write when they have finished.
         loop.scheduleTimer(at: loop.now + Self.recoveryPointDelay) {
             me.take().checkpoint(.recoveryPoint)
         }

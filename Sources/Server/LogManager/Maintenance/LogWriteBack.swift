@@ -3,13 +3,16 @@ internal import Model
 internal import Ports
 package import ServerCore
 
-/// The background flushes of one event loop's logs in one log directory: checkpoints, and the flushes that let the
-/// journal discard its copies of the batches (decision 0509). The directory's `WriteBackScheduler` decides when a log
-/// is flushed.
+/// The background flushes of one event loop's logs in one log directory (decision 0509). A log is flushed for a
+/// checkpoint, or so that the journal can discard its copies of the log's batches. The directory's `WriteBackScheduler`
+/// decides when a log is flushed.
 ///
-/// The event loop prepares a flush, whose four steps run on other threads. The directory's writer thread writes the
-/// log's in-memory batches, and the flusher syncs the segments. The writer thread then records the new synced position
-/// in the log's manifest file, and the flusher syncs the manifest.
+/// The event loop prepares a flush, and other threads run its four steps:
+///
+/// 1. The directory's writer thread writes the log's in-memory batches to the segments.
+/// 2. The flusher thread syncs the segments.
+/// 3. The writer thread stores the new synced position in the log's manifest file.
+/// 4. The flusher thread syncs the manifest file.
 package final class LogWriteBack {
     /// One pending flush of one log, which has an entry in the directory's `WriteBackQueue`.
     private final class Job {
@@ -18,7 +21,8 @@ package final class LogWriteBack {
         let log: PartitionLog
         var retainsJournal = false
         var isUrgent = false
-        /// The completions of the requested checkpoints. The flush is a checkpoint if the list is not empty.
+        /// The callbacks of the checkpoint requests that wait for this flush. The flush counts as a checkpoint if the
+        /// list is not empty.
         var checkpointWaiters: [() -> Void] = []
 
         init(_ id: WriteBackScheduler.EntryID, _ replica: any FlushableReplica) {
@@ -102,8 +106,8 @@ package final class LogWriteBack {
     ) {
         var (rest, began) = (replicas, loop.clock)
         while loop.clock - began <= Self.timeSlice, let replica = rest.popFirst() {
-            // `prepareCheckpoint` also runs for an unchanged log, because it checks the manifest file and closes the
-            // log's idle file descriptors.
+            // Call `prepareCheckpoint` even for an unchanged log, because that method also checks the log's manifest
+            // file and closes the log's idle file descriptors.
             if replica.log.needsCheckpoint || prepareCheckpoint(of: replica) != nil {
                 addCheckpoint(of: replica, for: .checkpoint, ended)
             } else {
@@ -170,7 +174,8 @@ package final class LogWriteBack {
                 ticket.defersManifestWrite = true
                 flushes.append((job, PartitionSyncRequest(job.replica, job.log, ticket)))
             } else if job.retainsJournal, job.log.hasUnsyncedCommits, !directory.isOffline {
-                // The broker is stopping, and has not finished closing the log.
+                // The log still has unsynced batches, but no flush could be prepared, because the broker is stopping
+                // and has not finished closing the log. Retry later.
                 requeue(job, for: .retry)
             } else {
                 finished.append(job)
@@ -234,7 +239,8 @@ package final class LogWriteBack {
                 continue
             }
             flush.job.replica.flushWriteFailed(.file(failure), in: directory)
-            // Complete the checkpoint requests now, because a checkpoint pass must not wait for disk space.
+            // The write has failed and is retried later. Complete the waiting checkpoint requests now, because the
+            // periodic checkpoint of all logs must not wait until the disk has space again.
             let waiters = exchange(&flush.job.checkpointWaiters, with: [])
             requeue(flush.job, for: .retry)
             for done in waiters { done() }
@@ -284,7 +290,9 @@ package final class LogWriteBack {
         }
     }
 
-    /// - Parameter syncs: One element for each job. The element is nil if the job's manifest needs no sync.
+    /// Syncs the manifest files of the jobs' logs, which is the last step of a flush.
+    ///
+    /// - Parameter syncs: One element for each job. The element is nil if the job's manifest file needs no sync.
     private func syncManifests(_ syncs: [ManifestSync?], of jobs: [Job]) {
         let paths = syncs.flatMap { $0?.paths ?? [] }
         guard !paths.isEmpty, !directory.isOffline else { return finish(jobs) }
@@ -304,7 +312,8 @@ package final class LogWriteBack {
         }
     }
 
-    /// Returns a job to the queue. The journal still keeps the entries that the job's flush must cover.
+    /// Returns a job to the queue of pending flushes. The journal keeps its copies of the log's batches until the job's
+    /// flush has succeeded.
     private func requeue(_ job: Job, for reason: WriteBackScheduler.Queue.Reason) {
         let key = ObjectIdentifier(job.log)
         if runningCheckpoints[key] === job { runningCheckpoints[key] = nil }

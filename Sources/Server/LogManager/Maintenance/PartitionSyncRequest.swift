@@ -15,7 +15,8 @@ package protocol FlushableReplica: AnyObject {
     func syncFailed(_ error: FileError, in directory: LogDirectoryHandle)
     /// Applies a completed flush. `log` may be a former log of the replica.
     func flushCompleted(_ ticket: FlushRequest, of log: PartitionLog)
-    /// Applies a completed sync of a manifest, which may belong to a former log of the replica.
+    /// Handles the completed sync of a log's manifest file. The replica may have replaced that log with another log in
+    /// the meantime.
     func manifestSynced(_ sync: ManifestSync)
 }
 
@@ -31,7 +32,7 @@ package struct PartitionSyncRequest {
         self.log = log
     }
 
-    /// Frees the memory of the batches that the request has written.
+    /// Frees the in-memory batches that this sync request has written to the segment file.
     mutating func freeWrittenTail() { log.freeWrittenTail(of: &ticket) }
 
     /// True if the log was deleted or its replica moved to another directory.

@@ -3,14 +3,15 @@ internal import Model
 internal import Ports
 internal import Synchronization
 
-/// The `WriteBackQueue` of one log directory, which all event loops share (decision 0509). It passes the due logs to
-/// each loop's `LogWriteBack`, and lets the journal discard its copies of the batches of the flushed logs.
+/// The scheduler of one log directory's background flushes. It holds the `WriteBackQueue` that all event loops share
+/// (decision 0509). When a log is due for a flush, the scheduler passes the log to the `LogWriteBack` of the log's
+/// event loop. After the flush, the scheduler lets the journal discard its copies of the log's batches.
 ///
-/// The journal is called under the scheduler's lock, so that a release on one thread cannot discard journal data that a
-/// flush queued on another thread has just retained. The journal never calls the scheduler.
+/// The scheduler holds its lock while it calls the journal. Otherwise one thread could make the journal discard data
+/// that another thread has just retained for a queued flush. The journal never calls the scheduler.
 final class WriteBackScheduler: Sendable {
     struct EntryID: Hashable, Sendable {
-        /// The number that `register` has returned for the event loop that owns the log.
+        /// The ID of the event loop that owns the log, as returned by `register`.
         let owner: Int
         let number: Int
     }
@@ -40,8 +41,9 @@ final class WriteBackScheduler: Sendable {
         }
     }
 
-    /// Queues a flush, or adds another reason to a queued flush. For the reason `journaledCommit`, the journal keeps
-    /// everything that it writes from now on until this flush has succeeded.
+    /// Queues a flush of a log, or adds another reason to a flush that is already queued. If the reason is
+    /// `journaledCommit`, the journal discards none of the entries that it writes from now on until this flush has
+    /// succeeded.
     func add(_ id: EntryID, for reason: Queue.Reason, now: Instant) {
         state.withLock { state in
             let position = reason == .journaledCommit ? journal?.retainGroups() : nil
@@ -59,8 +61,8 @@ final class WriteBackScheduler: Sendable {
         }
     }
 
-    /// Queues a failed flush again. A broker that is stopping does not wait for a retry, and leaves the batches in the
-    /// journal for its next startup.
+    /// Queues a failed flush again. If the broker is stopping, the flush is not retried. The log's batches then stay in
+    /// the journal, which the next startup replays.
     func flushFailed(_ id: EntryID, waitingFor reason: Queue.Reason, now: Instant) {
         state.withLock { state in
             state.queue.flushFailed(id, waitingFor: reason, now: now)
@@ -70,11 +72,12 @@ final class WriteBackScheduler: Sendable {
         }
     }
 
-    /// Starts the flushes that are due. Returns the time at which the caller must call this method again, with that
-    /// time as `firedTimer`, or nil if no new timer is needed.
+    /// Starts the flushes that are due. Returns the time for which the caller must set a timer, or nil if no new timer
+    /// is needed. When that timer fires, the caller calls this method again and passes the returned time as
+    /// `firedTimer`.
     ///
-    /// - Parameter load: The directory's load without the journal's usage, which this method reads itself.
-    ///   `load.lastCommit` may be outdated.
+    /// - Parameter load: The directory's load. This method adds the journal's usage to it. `load.lastCommit` may be
+    ///   outdated.
     func advance(under load: Queue.Load, firedTimer: Instant?, now: Instant) -> Instant? {
         var load = load
         load.pressure = max(load.pressure, journal?.usedFraction ?? 0)
@@ -116,6 +119,7 @@ final class WriteBackScheduler: Sendable {
         owner?.post { $0.advance() }
     }
 
-    /// Starts no further flush, and releases the references to the event loops' components.
+    /// Stops the scheduler from starting further flushes, and releases its references to each event loop's
+    /// `LogWriteBack`.
     func close() { state.withLock { ($0.isClosed, $0.owners) = (true, []) } }
 }

@@ -32,10 +32,10 @@ extension Partition {
     /// the log any more complete.
     ///
     /// No checksum covers the base offset and the leader epoch of a batch, so a damaged log can look longer than an
-    /// intact log. The summary therefore ends before any epoch above the current leader epoch, and before unreliable
-    /// records at the end of the log. Unreliable records no longer limit the summary once the replica has fetched later
-    /// records, because a leader has then confirmed the log's end. A lower report would let a shorter log win the
-    /// election.
+    /// intact log. The summary therefore ends before any epoch above the current leader epoch. It also excludes records
+    /// at the end of the log that log recovery has marked as unreliable. If the replica has fetched further records
+    /// after the unreliable records, a leader has confirmed the log's end, and the summary includes the unreliable
+    /// records. Excluding them in that case would let a shorter log win the election.
     func logSummary(epochCount: Int) -> (endOffset: Offset, epochEnds: [OffsetAndEpoch]) {
         var epochEnds: [OffsetAndEpoch] = []
         let impossibleEpoch = log.epochEntries.first { $0.epoch > assigned.leaderEpoch }

@@ -8,13 +8,14 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The component that detects lost segments in a log that was recovered without a manifest (docs/design/storage.md). An
-/// offset gap in such a log is *unconfirmed*: it can result from compaction or from a lost segment file. The checker
-/// compares these gaps with other replicas, for one partition at a time. Confined to the shard's event loop.
+/// The component that detects lost segments in a log that was recovered without its manifest file, which lists the
+/// log's segments (docs/design/storage.md). An offset gap in such a log is *unconfirmed*: it can result from compaction
+/// or from a lost segment file. The checker compares these gaps with other replicas, for one partition at a time.
+/// Confined to the shard's event loop.
 ///
-/// A follower fetches from its leader. A leader fetches from all other replicas, and confirms the gaps only if none of
-/// these replicas has the records. If another replica has the records, the gap is recorded as a range of missing
-/// records, which the scrubber then repairs.
+/// On a follower, the checker fetches from the leader. On a leader, it fetches from all other replicas, and confirms a
+/// gap as legitimate only if none of these replicas has records in the gap. If another replica has such records, the
+/// checker marks the gap as a range of missing records, which the scrubber then repairs.
 final class GapChecker {
     private enum Outcome {
         /// The offset gaps are legitimate, because the other replica has no record in them that the local log should
@@ -138,8 +139,9 @@ final class GapChecker {
             }
             let gaps = log.health.unconfirmedGaps.filter { $0.upperBound > other.logStartOffset }
                 .map { max($0.lowerBound, other.logStartOffset)..<$0.upperBound }
-            // If the log of an ISR member starts before the local log, the first local segments were lost. The same
-            // result from a replica outside the ISR proves nothing, because that replica may have missed a deletion.
+            // If the other replica is in the ISR and its log starts before the local log, the first local segments were
+            // lost. A replica outside the ISR proves no such loss, because that replica may have missed a deletion of
+            // these records.
             if let first = gaps.first, first.upperBound <= log.logStartOffset,
                 partition.assigned.inSyncReplicas.contains(replica)
             {
@@ -186,7 +188,8 @@ final class GapChecker {
         case .lost(let offsets): markMissing(offsets, in: partition)
         case .unknown: break
         }
-        // Always schedule another attempt. That attempt removes the partition if its log needs no further check.
+        // Always schedule another attempt. If the log needs no further check, that attempt only removes the partition
+        // from `attemptCounts`.
         let count = attemptCounts[key] ?? 0
         attemptCounts[key] = count + 1
         schedule(after: Self.retryBackoff.doubled(count, upTo: Self.retryBackoffMax)) {
@@ -196,8 +199,9 @@ final class GapChecker {
     }
 
     private func confirm(_ partition: Partition) {
-        // Leave the offset gaps unconfirmed while records are known to be missing. The manifest may not list the
-        // missing range yet, so the gap check must run again after a restart to find that range.
+        // Leave the offset gaps unconfirmed while records are known to be missing. The log's manifest file may not list
+        // the missing range yet. After a restart, only another check of the unconfirmed gaps would find that range
+        // again.
         guard partition.log.health.missingRanges.isEmpty || partition.assigned.replicas.count == 1
         else {
             return

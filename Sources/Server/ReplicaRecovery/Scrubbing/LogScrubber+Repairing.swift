@@ -104,7 +104,7 @@ extension LogScrubber {
             guard let job else {
                 return finishRepair(run, corruption, .closed, isFirstReport: isFirstReport)
             }
-            // Repairs are not throttled, because the partition lacks an intact replica until the repair has finished.
+            // Repairs are not throttled, because the partition has one intact replica fewer until the repair is done.
             let repair = SegmentRepair(partition, job, replicaManager: replicaManager) {
                 [weak self] outcome in
                 self?.repairEnded(run, corruption, outcome, isFirstReport: isFirstReport)
@@ -187,9 +187,9 @@ extension LogScrubber {
         context.node.log.info("segmentRepaired", ["partition": partition.name, "file": path])
     }
 
-    /// Starts to rebuild the whole log from the leader, after the repair of one segment has rejected the other
-    /// replicas' batches. Returns false if no rebuild starts. A rebuild helps only if the log has lost a leader epoch,
-    /// if the segment is missing, or if the segment is compacted.
+    /// Starts to rebuild the whole log from the leader. Called after the repair of one segment has failed because the
+    /// other replicas' batches did not match the segment. Returns false if no rebuild starts. A rebuild helps only if
+    /// the log has lost a leader epoch, if the segment is missing, or if the segment is compacted.
     private func beginRebuild(
         _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
         after mismatch: SegmentRepair.Mismatch

@@ -14,8 +14,8 @@ internal import Telemetry
 final class SegmentRepair {
     enum Outcome {
         case repaired
-        /// The repair has failed. `mismatch` is the reason why the repair rejected the batches of the last replica that
-        /// it tried, or nil if the repair failed for another reason.
+        /// The repair has failed. If the batches of the last replica that was tried could not replace the corrupt
+        /// range, `mismatch` is the reason. It is nil for any other failure.
         case failed(String, mismatch: Mismatch?)
         /// The log was closed or truncated.
         case closed

@@ -15,8 +15,9 @@ struct InterruptedSwaps {
     let areAllDirectoriesOnline: Bool
     let now: Timestamp
 
-    /// Promotes each future log whose partition has no current log. While a log directory is offline, only a future log
-    /// that is known to be complete is promoted, because the current log may be in the offline directory.
+    /// Makes each future log the current log of its partition, if the partition has no current log. While a log
+    /// directory is offline, the missing current log may be in that directory. In that case, this method promotes only
+    /// the future logs that are known to be complete.
     func promoteFutureLogs(_ contents: inout Contents) throws(FileError) {
         let evidence = SwapEvidence(in: contents.values)
         var futures = directories.flatMap { directory in
@@ -29,7 +30,8 @@ struct InterruptedSwaps {
             + futures.filter { areAllDirectoriesOnline && !isComplete($0.path) }
         var present = Set(contents.values.flatMap { $0.logs.map(\.partition) })
         for (directory, name, path) in futures where present.insert(name).inserted {
-            // Mark the future log as incomplete, unless the broker itself has deleted the current log in the swap.
+            // If the partition has a deleted log, the broker itself removed the current log in order to replace it with
+            // the future log. Otherwise the current log was lost, so the future log may be incomplete.
             if !evidence.hasDeletedLog(forLogAt: path) {
                 try markAsIncomplete(name, at: path)
             }
@@ -63,7 +65,8 @@ struct InterruptedSwaps {
     }
 
     /// Returns the deleted logs in `deleted` whose files can be removed now. While a log directory is offline, a
-    /// deleted log is kept unless its partition has a current log, because its replacement may be on the failed disk.
+    /// deleted log is kept if its partition has no current log, because the log that has replaced the deleted log may
+    /// be on the failed disk.
     func removable(_ deleted: [String], _ contents: Contents) -> [String] {
         SwapEvidence(in: contents.values)
             .removable(deleted, areAllDirectoriesReadable: areAllDirectoriesOnline)

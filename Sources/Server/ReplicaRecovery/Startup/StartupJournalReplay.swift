@@ -15,7 +15,7 @@ final class StartupJournalReplay: Sendable {
     private let node: Node
     private let log: Log
     private let directories: [LockedLogDirectory]
-    /// The directories that had a guard before this process started.
+    /// The directories that had a `KafkaGuard`, which keeps Apache Kafka from starting, before this process started.
     private let guarded: Set<DirectoryID>
     private let now: Timestamp
     private let results: Mutex<[Result<JournalRecovery, LogError>?]>
@@ -63,7 +63,8 @@ final class StartupJournalReplay: Sendable {
             do throws(LogError) {
                 return try attempt()
             } catch {
-                // The replay writes the tails of the previous process, so it first uses the space of these tails.
+                // The replay writes the batches that the previous process still held in memory. On a full disk, it
+                // therefore first uses the disk space that is reserved for such batches.
                 guard error.isNoSpace,
                     try onDisk({ () throws(FileError) in try reserve.tails.releaseDiskSpace() })
                 else { throw error }

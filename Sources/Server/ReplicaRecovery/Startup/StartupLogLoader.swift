@@ -10,10 +10,13 @@ internal import Synchronization
 internal import Telemetry
 
 /// The startup step that opens the logs of all directories and passes each log to its event loop, like Kafka's
-/// `LogManager.loadLogs`. Each directory uses `num.recovery.threads.per.data.dir` threads. The loops keep running, so
-/// health probes are served and the quorum can form.
+/// `LogManager.loadLogs`. Each directory uses `num.recovery.threads.per.data.dir` threads. The event loops keep
+/// running, so health probes are served and the quorum can form. The steps are:
 ///
-///     list and guard all directories ─▶ replay the journals ─▶ open the logs ─▶ empty the journals ─▶ `finished`
+/// 1. List all directories, and create each directory's `KafkaGuard`.
+/// 2. Replay the journals.
+/// 3. Open the logs.
+/// 4. Empty the journals, and call `finished`.
 ///
 /// All directories are listed first, because duplicate logs can only be detected across directories. A directory that
 /// fails during loading goes offline, unless the node cannot run without it.
@@ -142,8 +145,9 @@ package final class StartupLogLoader: Sendable {
             return
         }
         let file = RegistrationFile(in: open.handle.path, on: node.world.fileSystem)
-        // The shutdown was clean only if the registration file is absent, because a controlled shutdown removes that
-        // file. If the file exists, a copy of a running broker's directory may have been restored over this directory.
+        // The shutdown was clean only if the registration file holds no broker epoch, because a controlled shutdown
+        // removes the epoch from that file. If the file has an epoch, a copy of a running broker's directory may have
+        // been restored over this directory.
         if file.read() == nil { state.withLock { _ = $0.cleanDirectories.insert(open.handle.id) } }
         do throws(FileError) {
             try file.replace(
@@ -186,9 +190,9 @@ package final class StartupLogLoader: Sendable {
         }
     }
 
-    /// Records that the log lacks the offsets from `start` up to the highest of its checkpointed recovery point, its
-    /// checkpointed high watermark and `synced`. These offsets are reported as lost if the replica becomes the leader
-    /// (docs/design/storage.md).
+    /// Records that the log lacks a range of offsets. The range begins at `start`, and ends at the highest of three
+    /// values: the checkpointed recovery point, the checkpointed high watermark and `synced`. The missing offsets are
+    /// reported as lost if the replica becomes the leader (docs/design/storage.md).
     private func recordMissingOffsets(
         of name: TopicPartition, from start: Offset, upTo synced: Offset? = nil,
         _ contents: LogDirectory.Contents
@@ -352,8 +356,8 @@ package final class StartupLogLoader: Sendable {
     }
 
     /// Handles a log without a topic ID. A log that was never synced becomes a stray log, because it may belong to a
-    /// deleted topic, and a new topic with the same name must not adopt it. A synced log has only lost
-    /// `partition.metadata`, and is left in place for a topic of its name.
+    /// deleted topic, and a new topic with the same name must not use it. A log that was synced has only lost its
+    /// `partition.metadata` file. Such a log stays in place, so that the topic with the log's name can use it.
     private func handleMissingTopicID(
         _ name: TopicPartition, _ opened: PartitionLog, _ contents: LogDirectory.Contents,
         _ open: LockedLogDirectory
@@ -380,8 +384,8 @@ package final class StartupLogLoader: Sendable {
             return state.pendingDirectoryCount == 0 ? state : nil
         }
         guard let done else { return }
-        // The journals can now be emptied, because the logs' manifests have recorded every data loss that the replay of
-        // the journals detected.
+        // The journals can now be emptied, because every data loss that the journal replay has detected is now stored
+        // in the manifest file of the affected log.
         for open in directories where done.errorMessage == nil {
             do throws(LogError) { try open.handle.openJournal(node) } catch {
                 handleDirectoryFailure(open, error)

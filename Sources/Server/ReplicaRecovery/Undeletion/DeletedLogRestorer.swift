@@ -167,8 +167,8 @@ package final class DeletedLogRestorer: DeletedLogListener {
         guard !startsEmpty.contains(key) else { return false }
         let deleted = context.image.deletedTopic(owningLogsOf: key.topicID)
         let source = PartitionKey(deleted?.id ?? key.topicID, key.partition)
-        // If the topic is restored with another topic ID, its old log may belong to another shard. That shard may not
-        // have retained the log yet.
+        // If the topic is undeleted with a new topic ID, its old log may belong to another shard. That shard may not
+        // have processed the topic's deletion and retained the log yet.
         let mayBeOnOtherShard = source != key && !state.reliesOnData(of: context.nodeID)
         guard mayBeOnOtherShard || replicaManager.storage.deletedLog(source)?.log.hasFiles == true
         else { return false }

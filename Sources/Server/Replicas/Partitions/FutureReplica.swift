@@ -225,8 +225,8 @@ package final class FutureReplica {
     private func catchUpAndSwap() throws(LogError) {
         let source = partition.log
         guard isCopying else {
-            // DeleteRecords can advance the log start offset until the swap. If it has, sync the future log again, so
-            // that the records stay deleted after a power loss.
+            // DeleteRecords can advance the log start offset until the future log replaces the current log. If the
+            // offset has advanced, sync the future log again, so that the records stay deleted after a power loss.
             guard try !log.inheritStartOffset(of: source) else { return try syncBeforeSwap() }
             let decision = partition.decideReplacement(by: self)
             guard decision.isPermitted else { return partition.discardReplacement() }
@@ -324,8 +324,8 @@ package final class FutureReplica {
             // A resource shortage during a rebuild does not take the directory offline, because the current log is in
             // the same directory as the future log.
             if rebuilder == nil || !error.isResourceShortage {
-                // Fail the directory first, so that the future log is kept. After a failed swap, the future log may be
-                // the only log that the next startup finds.
+                // Take the directory offline first, so that the future log is not deleted. If the replacement of the
+                // current log has failed halfway, the future log may be the only log that the next startup finds.
                 partition.replicaManager.failDirectory(directory, error, partition.name)
             }
             partition.reportFailure(of: rebuilder, in: directory, error)

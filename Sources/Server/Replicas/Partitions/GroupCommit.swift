@@ -219,8 +219,8 @@ final class GroupCommit {
 extension Partition: FlushableReplica {
     package func flushWriteFailed(_ error: LogError, in directory: LogDirectoryHandle) {
         guard error.isNoSpace else { return replicaManager.failDirectory(directory, error, name) }
-        // Only mark the directory as full. The failed write has already used the disk space that is reserved for
-        // in-memory batches, and must not free the other parts of the disk reserve.
+        // Mark the directory as full, but do not release any part of the disk reserve. The failed write has already
+        // used the separate disk space that is reserved for in-memory batches, and may use no other reserved space.
         guard directory.markFull() else { return }
         context.node.log.error(
             "diskFull", ["directory": directory.path, "partition": name, "cause": error])
@@ -238,8 +238,8 @@ extension Partition: FlushableReplica {
     }
 
     package func manifestSynced(_ sync: ManifestSync) {
-        // This sync may make a new log start offset durable. Report that here, because the partition's own sync would
-        // then find nothing to do and would not report the offset.
+        // The sync of the manifest file may make a new log start offset durable. Call `logStartBecameDurable` here,
+        // because the partition's own next sync would find nothing to do and would not call that method.
         let logStart = log.durableLogStartOffset
         sync.completed()
         if log.durableLogStartOffset > logStart { logStartBecameDurable() }

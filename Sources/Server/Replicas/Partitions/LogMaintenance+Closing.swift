@@ -41,8 +41,8 @@ extension LogMaintenance {
             for kind in [OffsetCheckpoint.Kind.recoveryPoint, .logStart, .cleaner] {
                 offsets[kind] = self.offsets(kind)
             }
-            // Give each future log a recovery point, because the clean shutdown keeps only the future logs that have an
-            // entry. The offset zero does not declare any record durable.
+            // Add a recovery point for each future log, because after a clean shutdown a future log is kept only if the
+            // recovery point checkpoint lists it. The recovery point is zero, so it declares no record durable.
             for (directory, name) in moves {
                 offsets[.recoveryPoint, default: [:]][directory, default: [:]][name] = .zero
             }

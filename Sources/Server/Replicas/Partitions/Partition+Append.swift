@@ -53,8 +53,8 @@ extension Partition {
                         + "\(leader.effectiveMinInSync) (min.insync.replicas)."
                 ))
         }
-        // Only `acks=all` batches may stay in memory. Other batches are acknowledged before they are durable, so they
-        // must be written to the segment file to survive `kill -9`.
+        // Only `acks=all` batches may stay in memory without being written to the segment file. Other batches are
+        // acknowledged before they are durable, so they must be written to that file at once to survive `kill -9`.
         log.tailBudget = acknowledgement == .all ? tailBudget : nil
         defer { log.tailBudget = nil }
         if let end = part.end { return append(end, of: part, epoch: epoch) }
@@ -158,10 +158,10 @@ extension Partition {
 
     /// Appends a validated batch.
     ///
-    /// A new producer must pass a check of the memory limit for producer state. To spare known producers a second
-    /// lookup in the producer table, this method checks for a new producer only if the sequence number is 0. The log
-    /// rejects a new producer with any other sequence number, and this method then retries the append with
-    /// `isProducerAdmitted`.
+    /// A new producer is admitted only if the memory limit for producer state allows it. To avoid a second lookup in
+    /// the producer table for known producers, this method checks whether the producer is new only if the batch's
+    /// sequence number is 0. If a new producer starts with another sequence number, the log rejects the batch. This
+    /// method then checks the memory limit, and retries the append with `isProducerAdmitted` set to true.
     private func append(
         _ batch: RecordBatchView, of part: PartitionProduceRequest, epoch: LeaderEpoch,
         isProducerAdmitted: Bool = false

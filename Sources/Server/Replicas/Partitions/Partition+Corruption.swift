@@ -6,7 +6,8 @@ internal import ServerCore
 
 /// Maintains the corrupt offset ranges of the replica's log, and handles lost segment files.
 extension Partition {
-    /// The ranges of this replica's log that the scrubber checks or repairs. These records are never served.
+    /// The offset ranges of this replica's log that are known or suspected to be corrupt. The scrubber checks or
+    /// repairs these ranges, and fetches never receive their records.
     package var corruptRanges: [CorruptRange] {
         get { log.corruptRanges }
         set { log.corruptRanges = newValue }
@@ -34,8 +35,9 @@ extension Partition {
         replicaManager.corruptionListener?.watchDamagedRanges(of: key)
     }
 
-    /// True while a replica outside the ISR is being repaired. It must not rejoin the ISR until the repair ends.
-    /// During a rebuild, the `ReplicaRebuilder` keeps the replica out of the ISR instead.
+    /// True while this replica is outside the ISR and its corrupt ranges are being repaired. The replica must not
+    /// rejoin the ISR until the repair ends. False during a rebuild of the whole log, because the `ReplicaRebuilder`
+    /// then keeps the replica out of the ISR.
     var isBeingRepaired: Bool {
         !corruptRanges.isEmpty && !assigned.inSyncReplicas.contains(context.nodeID)
             && !log.isRepairedByRebuild && log.health.isBeingRepaired
@@ -98,8 +100,9 @@ extension Partition {
             stopsAtGaps: isConsumer && settings.cleaning == nil)
     }
 
-    /// Swaps the output of a compaction or a repair into the log, and requests the flush that adds the new segment to
-    /// the manifest. Returns false if the log is unchanged, because the job was closed or must not rewrite the records.
+    /// Replaces segments of the log with the output of a compaction or a repair, and requests a flush, which adds the
+    /// new segment to the log's manifest file. Returns false and leaves the log unchanged if the job was closed, or if
+    /// the `RemovalPolicy` forbids the rewrite.
     package func replaceSegments(
         _ group: CleanedSegment, of job: SegmentRewriteJob, _ reason: RemovalReason
     ) throws(LogError) -> Bool {

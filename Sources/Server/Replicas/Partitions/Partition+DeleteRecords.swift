@@ -79,19 +79,20 @@ extension Partition {
         guard try advanceLogStartDurably(to: offset, reason) else { return }
         context.node.log.info("recordsDeleted", ["partition": name, "logStart": offset.rawValue])
         replicaManager.maintenance.removeSegmentsBelowStart(of: self)
-        // Checkpoint the new log start offset at once if there is no other replica. If the manifest is then lost, only
-        // the checkpoint file preserves the offset.
+        // Write the new log start offset to the checkpoint file at once if there is no other replica. If the log's
+        // manifest file is lost later, the checkpoint file is the only remaining source of that offset.
         if assigned.replicas.count == 1 { context.controlPlane?.run { $0.requestCheckpoints() } }
         fetchWatches.recordChange()
         // Wake parked follower fetches so that their responses carry the new log start offset.
         fetchWatches.fireFollowers()
     }
 
-    /// Advances the log start offset to a follower's higher offset, if this leader may have missed a deletion before
-    /// its unclean election (docs/design/replication.md).
+    /// Advances the leader's log start offset to a follower's higher log start offset. This applies only after an
+    /// unclean election, because the leader may have missed a deletion of records before that election
+    /// (docs/design/replication.md).
     ///
-    /// A follower's own retention can also be ahead of the leader's retention. The leader therefore deletes only the
-    /// records that it had before the unclean election.
+    /// The follower's offset can also be higher only because its retention has run earlier than the leader's retention.
+    /// The leader therefore deletes only records that it already had before the unclean election.
     func adoptLogStart(ofFollower offset: Offset) {
         guard leader != nil, settings.mayDeleteRecords, !context.isDeletionHeld else { return }
         let history = context.node.replicaHistory
@@ -143,7 +144,8 @@ extension Partition {
         }
     }
 
-    /// True if the ISR is below `min.insync.replicas` while a replica is down. That replica may be in the ELR.
+    /// True if the ISR has fewer than `min.insync.replicas` members while another replica is down. The replica that is
+    /// down may then be an eligible leader replica (ELR), and could be elected later.
     private var isElectableReplicaDown: Bool {
         leader?.hasEnoughInSync == false
             && assigned.replicas.contains { $0 != context.nodeID && !isLive($0) }

@@ -31,8 +31,8 @@ extension Partition {
     /// Returns true if the follower has disk space for fetched records.
     ///
     /// On a full disk, records of earlier leader epochs may use the reserved space if this replica is in the ISR or the
-    /// ISR is too small. A new leader serves all committed records only after `min.insync.replicas` replicas have
-    /// reached its epoch.
+    /// ISR is too small. The leader needs the follower to store these records, because a new leader serves all
+    /// committed records only after `min.insync.replicas` replicas have caught up to the start of its epoch.
     func hasSpaceAsFollower(for records: SharedBytes) -> Bool {
         guard directory.isFull else { return true }
         guard isReserveAvailable else { return false }
@@ -42,12 +42,13 @@ extension Partition {
         var batches = RecordBatchSequence(records)
         do throws(RecordBatchError) {
             guard isNeeded, let header = try batches.next()?.header else { return false }
-            // In a mirrored log, only control batches may use the reserved space. All batches of such a log keep the
-            // source's leader epochs, so they would all count as records of an earlier epoch.
+            // In a mirrored log, only control batches may use the reserved space. The rule for earlier leader epochs
+            // cannot apply, because all batches keep the source cluster's epochs and would satisfy it.
             return header.isControl
                 || !keepsSourceEpochs && header.partitionLeaderEpoch < assigned.leaderEpoch
         } catch {
-            // Report no space for now. Once the disk has space, the append rejects the corrupt batch.
+            // The batch is corrupt. Report that there is no space. Once the disk has space, the append rejects the
+            // batch.
             return false
         }
     }

@@ -32,8 +32,9 @@ extension Partition {
             return
         }
         // If this broker was down when an operator confirmed a quorum recovery, the leader has already resumed
-        // retention. The leader can then no longer confirm that the records below its log start offset match, so this
-        // broker also copies these records to the set-aside store (docs/design/quorum.md).
+        // retention. The local records below the leader's log start offset can then no longer be compared with the
+        // leader's log. This broker therefore also removes these records, and keeps a copy of them in the set-aside
+        // store (docs/design/quorum.md).
         let isUnexamined = context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
         let keepsPrefix = !isUnexamined || point > leaderStart
         let target = truncationTarget(removingFrom: keepsPrefix ? point : log.logStartOffset)

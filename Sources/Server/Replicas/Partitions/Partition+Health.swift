@@ -7,8 +7,8 @@ internal import Replication
 internal import ServerCore
 
 extension Partition {
-    /// Records a failed write for the health checks. An error that the producer may have caused is reported only as
-    /// long as no other write to the partition succeeds.
+    /// Records a failed write for the health checks. If the producer may have caused the error, the health checks
+    /// report the error only until another write to the partition succeeds.
     func writeFailed(_ result: ProducePartitionResult) {
         let isBrokersFault = [.kafkaStorageError, .notEnoughReplicas, .notLeaderOrFollower]
             .contains(result.error)

@@ -22,7 +22,7 @@ package final class PartitionMirrorState {
     }
 }
 
-/// The rules for a replica of a mirrored topic. The module `Mirroring` drives these operations.
+/// The operations on a replica of a topic that is mirrored from another cluster. The module `Mirroring` calls them.
 extension Partition {
     /// True if clients cannot write to the partition, because it is a copy of another cluster's partition.
     package var isMirrored: Bool { mirror.map { $0.topic.phase != .stopped } ?? false }
@@ -31,18 +31,18 @@ extension Partition {
     /// epochs. The local leader does not add its own epoch to such a log.
     var keepsSourceEpochs: Bool { mirror.map { !$0.topic.phase.isDetached } ?? false }
 
-    /// Returns true if a mirrored log must remove a leader epoch without records from its leader epoch cache. The log
-    /// would otherwise reject the source's batches, which have lower epochs.
+    /// Returns true if a mirrored log must remove a leader epoch that has no records from its leader epoch cache. With
+    /// that epoch in the cache, the log would reject the source cluster's batches, which have lower epochs.
     ///
-    /// A follower whose records have all been deleted keeps the epoch, because only that epoch can reveal that the
-    /// follower has missed a failback.
+    /// A follower whose records have all been deleted keeps the epoch, because that epoch is then the only evidence
+    /// that the follower has missed a failback.
     func mustDropEmptyEpoch(asLeader isLeader: Bool) -> Bool {
         let isPurged = log.logStartOffset > .zero && log.logStartOffset == log.logEndOffset
         return keepsSourceEpochs && (isLeader || !isPurged)
     }
 
-    /// True if the log has not reached the leader epoch of its topic's failover. The log may then still have records
-    /// that the failover removes.
+    /// True if the log's latest leader epoch is lower than the leader epoch in which the mirrored topic failed over.
+    /// The log may then still have records that the failover removes.
     private var precedesFailover: Bool {
         mirror.map { (log.latestEpoch ?? .none).rawValue < $0.topic.failoverEpoch } ?? false
     }
@@ -56,7 +56,7 @@ extension Partition {
     }
 
     /// True if the log extends beyond the offset at which a failover or failback of the cluster mirror truncates it
-    /// (the cut). The replica must handle these records before it can become the leader.
+    /// (the cut). The replica must perform that truncation before it can become the leader.
     package var hasRecordsBeyondCut: Bool {
         guard let mirror, log.logEndOffset.rawValue > mirror.cut.endOffset else { return false }
         return mirror.topic.phase == .logTruncation
@@ -81,8 +81,8 @@ extension Partition {
         for sharePartition in sharePartitions { sharePartition.logAdvanced() }
     }
 
-    /// Intercepts a write to a read-only mirrored topic, and returns the outcome for the writer. Returns nil if the
-    /// topic is writable and the append may proceed.
+    /// Returns the result of an attempt to write to a read-only mirrored topic. Nothing is appended in that case.
+    /// Returns nil if the topic is writable and the append may proceed.
     func mirrorOutcome(of part: PartitionProduceRequest) -> AppendOutcome? {
         guard let mirror, case let topic = mirror.topic, topic.phase != .stopped else { return nil }
         guard part.end != nil else {
@@ -92,9 +92,10 @@ extension Partition {
             return .rejected(.failure(.policyViolation, message))
         }
         // The request writes a transaction marker. This cluster's transactions have no records in a mirrored log, so
-        // the marker is normally acknowledged and dropped. In two cases a retriable error is returned instead. During a
-        // failover, another replica may already accept records. During a failback that has not replaced the log's own
-        // records yet, the failback can still be cancelled, and these records then need the marker.
+        // the marker is normally acknowledged and dropped. Two cases return a retriable error instead:
+        // - A failover is in progress, so another replica may already accept records.
+        // - A failback has not yet removed the records that were produced in this cluster. If the failback is
+        //   cancelled, these records stay and need the marker.
         return topic.phase == .stopping || mirror.cut.keepsOwnRecords
             ? .rejected(.failure(.notLeaderOrFollower))
             : .appended(ProducePartitionResult(), requiredOffset: .zero)
@@ -134,17 +135,20 @@ extension Partition {
     /// Returns the offset to which the log must be truncated in order to remove the records from `offset` on.
     ///
     /// For a mirrored topic, the result can differ from the usual truncation in two ways, because a failback must also
-    /// undo the effects of the divergent records. If a compaction may have removed earlier records because of the
-    /// divergent records (`mayLackSharedRecords`), the whole log is removed in the phase `logTruncation`, and the
-    /// mirror copies the log again. If the log start offset is above `offset`, it decreases, because the source has
-    /// other records at these offsets.
+    /// undo the effects of the divergent records:
     ///
-    /// A failover that interrupts a failback also removes the whole log of an elected replica, so that the failover is
-    /// reported as incomplete. Once the partition has a new cut, the failback is over, and a failover keeps the records
-    /// below that cut.
+    /// - Compaction may have removed earlier records whose keys the divergent records have overwritten
+    ///   (`mayLackSharedRecords`). In the phase `logTruncation`, the whole log is then removed and copied again.
+    /// - The log start offset may be above `offset`. The truncation then lowers the log start offset, because the
+    ///   source cluster has other records at these offsets.
+    ///
+    /// If a failover interrupts a failback, the first case also removes the whole log of an elected replica, so that
+    /// the failover is reported as incomplete. The failback is over once the mirror has stored a new offset at which a
+    /// failover would truncate the partition (a cut). A failover then keeps the records below that offset.
     func truncationTarget(removingFrom offset: Offset) -> Offset {
         guard let mirror else { return max(offset, log.logStartOffset) }
-        // A failback sets the stable offset to zero, and the first cut after the failback raises it.
+        // A failback sets `stableOffset` to zero. The value stays zero until the failback is over and the mirror has
+        // stored a new truncation offset for failovers.
         let isInterruptedFailback = follower == nil && mirror.cut.stableOffset == 0
         if mirror.topic.phase == .logTruncation || isInterruptedFailback,
             mayLackSharedRecords(below: offset)
@@ -158,25 +162,27 @@ extension Partition {
     /// the same key. If a cluster mirror truncates the log at `offset`, that key would then be missing.
     func mayLackSharedRecords(below offset: Offset) -> Bool {
         guard let mirror else { return false }
-        // Offset gaps matter only in a failback, which a replica that was down during the phase `logTruncation`
-        // performs when it returns. In any other truncation, a gap above `offset` was copied from the source cluster
-        // and affects no earlier record.
+        // Offset gaps matter only if the truncation belongs to a failback. A replica that was down during the phase
+        // `logTruncation` performs the failback's truncation later, when it returns. In any other truncation, a gap
+        // above `offset` was copied from the source cluster and affects no earlier record.
         let mayBeFailback =
             mirror.topic.phase == .logTruncation || offset.rawValue <= mirror.cut.sharedEndOffset
         return log.cleanedUpTo > offset || mayBeFailback && mayHaveCopiedCompaction(beyond: offset)
     }
 
-    /// Returns true if this log may have been fetched from a replica that had compacted its log beyond `offset`. A
-    /// follower cannot see how far that replica had compacted. Any fetched offset gap therefore counts as evidence of
-    /// such a compaction, unless only transaction markers follow `offset`.
+    /// Returns true if this replica may have fetched its records from a replica that had already compacted its log
+    /// beyond `offset`. A Fetch response does not show how far the sender has compacted. Any offset gap in the fetched
+    /// records therefore counts as evidence of such a compaction, unless the log has only transaction markers from
+    /// `offset` on.
     private func mayHaveCopiedCompaction(beyond offset: Offset) -> Bool {
         log.isCompacted(from: offset)
             || settings.cleaning != nil && log.copiedGapEnd > log.logStartOffset
                 && !hasOnlyMarkers(from: offset)
     }
 
-    /// Returns whether the removal of the committed batches from `offset` on loses data. A planned switch of a cluster
-    /// mirror loses no data, because it removes only the markers of transactions that have no records.
+    /// Returns whether data is lost if the committed batches from `offset` on are removed. The planned failover of a
+    /// cluster mirror (`--switch`) loses no data, because it removes only the markers of transactions that have no
+    /// records.
     func impactOfRemovingCommitted(from offset: Offset) -> SetAsideImpact {
         (isMirrored || precedesFailover) && hasOnlyMarkers(from: offset) ? .noLoss : .committed
     }
@@ -205,8 +211,9 @@ extension Partition {
         }
     }
 
-    /// Returns `cutEnd`, rounded up to the end of a batch, because a log can be truncated only between batches. The end
-    /// offset of a mirror's failover can be inside a batch if a transaction has committed a group offset there.
+    /// Returns `cutEnd` rounded up to the end of a batch, because a log can be truncated only between batches. `cutEnd`
+    /// is the offset at which a mirror's failover truncates the log. It can lie inside a batch if a transaction has
+    /// committed a group offset that points into that batch.
     private func endOfLastBatch(below cutEnd: Offset) throws(LogError) -> Offset {
         guard cutEnd > log.logStartOffset else { return cutEnd }
         var batches = try log.read(
@@ -218,9 +225,9 @@ extension Partition {
         return header.nextOffset
     }
 
-    /// Makes an elected replica of a mirrored topic the leader once its log ends at the offset that the failover or
-    /// failback requires (the cut). If the log still has records beyond that offset, this method first sets them aside
-    /// and truncates the log.
+    /// Makes an elected replica of a mirrored topic the leader. A failover or a failback can require the log to end at
+    /// a given offset (the cut). If the log has records beyond that offset, this method first copies them to the
+    /// set-aside store and truncates the log.
     package func truncateToCutAndLead() {
         guard role == .idle, assigned.leader == context.nodeID, !isOffline, !isWaitingToLead,
             !lifecycle.isPaused, let mirror
@@ -230,8 +237,8 @@ extension Partition {
             var end = Offset(mirror.cut.endOffset)
             if mirror.topic.phase == .stopping { end = try endOfLastBatch(below: end) }
             guard end < log.logEndOffset else {
-                // No record has to be removed. Begin the failover's leader epoch, which shows that this log needs no
-                // further truncation.
+                // No record has to be removed. Add the failover's leader epoch to the log, so that `precedesFailover`
+                // becomes false and the log is not truncated again.
                 try log.beginEpoch(assigned.leaderEpoch)
                 return becomeLeader(assigned, isFromResponse: false)
             }

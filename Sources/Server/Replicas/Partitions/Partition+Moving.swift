@@ -158,7 +158,8 @@ extension Partition {
     /// Closes the future log of a move for a clean shutdown, so that the next process can resume the move. Returns the
     /// directory of that log, or nil if the replica has no move that may be resumed. Blocks on disk I/O.
     func suspendMove() -> LogDirectoryHandle? {
-        // Apache Kafka would promote an incomplete future log if the metadata assigns the replica to its directory.
+        // Do not keep the future log if the metadata already assigns the replica to the future log's directory. Apache
+        // Kafka would then make the incomplete future log the current log at startup.
         guard lifecycle.source == .ownLog, let moved = future, !moved.directory.isOffline,
             context.image.partition(key)?.directory(on: context.nodeID) != moved.directory.id
         else { return nil }

@@ -6,12 +6,14 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Runs the two syncs that precede a follower's truncation on the directory's flusher, which syncs the logs of many
-/// partitions together (decision 0509). The first sync covers the batches that only the journal has made durable. The
-/// second sync durably records the truncation in the log's manifest file, which cancels the log's journal entries.
+/// Runs the two syncs that must precede a follower's truncation. They run on the directory's flusher thread, which
+/// syncs the logs of many partitions together (decision 0509). The first sync covers the batches that so far are
+/// durable only in the journal. The second sync makes the truncation durable in the log's manifest file, which
+/// invalidates the log's journal entries.
 ///
-/// In the meantime the follower does not fetch, and keeps its records, so it can still become the leader. The log
-/// repeats a sync on the event loop if it has changed in between, so no guarantee depends on this preparation.
+/// During the syncs, the follower does not fetch. It keeps its records, so it can still become the leader. If the log
+/// changes between the syncs and the truncation, the truncation repeats a sync on the event loop. Correctness therefore
+/// does not depend on this preparation.
 extension Partition {
     private struct PendingTruncation {
         let offset: Offset
@@ -62,7 +64,8 @@ extension Partition {
         directory.flusher.sync([], paths: sync.paths, on: context.loop) { failure in
             let (partition, pending) = bound.take()
             if failure == nil, !directory.isOffline { partition.manifestSynced(sync) }
-            // Ignore a missing manifest. Either the log was renamed, or the truncation writes the manifest again.
+            // Ignore a missing manifest file. Either the log's directory was renamed in the meantime, or the truncation
+            // will write the file again.
             if let failure, failure.kind != .notFound {
                 partition.syncFailed(failure, in: directory)
             }

@@ -72,7 +72,7 @@ extension Partition {
         fetch target: FetchPartitionParams, by follower: BrokerID, brokerEpoch: BrokerEpoch
     ) -> FetchPartitionResult? {
         guard leader != nil, !target.hasDiverged else { return nil }
-        // The eligibility matters only for a follower that may join the ISR.
+        // Check whether the follower may join the ISR only if it is not in the ISR yet.
         let isEligible =
             leader?.inSyncReplicas.contains(follower) == false
             && (!target.isFollowerDiskFull || admitsFullFollower(at: target.fetchOffset))

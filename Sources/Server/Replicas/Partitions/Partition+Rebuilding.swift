@@ -19,8 +19,8 @@ extension Partition {
     func checkForMissedCompaction(in records: SharedBytes, leaderHighWatermark: Offset)
         throws(LogError)
     {
-        // Only a compacted topic is rebuilt. In any other topic, an offset gap may mean that the leader has lost
-        // records, so a copy of the leader's log could lack records that this replica still has.
+        // An offset gap causes a rebuild only in a compacted topic. In any other topic, a gap may mean that the leader
+        // has lost records. A copy of the leader's log could then lack records that this replica still has.
         guard !lifecycle.isSwapping else { return }
         if settings.cleaning != nil,
             let end = try endOfMissedRecords(in: records, leaderHighWatermark: leaderHighWatermark)
@@ -81,9 +81,9 @@ extension Partition {
         rebuilder = ReplicaRebuilder(self, isOutsideISR: false)
     }
 
-    /// Repairs the corrupt ranges by rebuilding the whole log from the leader. Fetching only these ranges could
-    /// resurrect deleted keys, because each replica compacts independently. Returns false if a rebuild is not possible
-    /// at present.
+    /// Repairs the corrupt ranges by rebuilding the whole log from the leader. Fetching only the corrupt ranges could
+    /// make deleted keys reappear, because each replica compacts its log independently. Returns false if a rebuild is
+    /// not possible at present.
     package func repairByRebuild() -> Bool {
         guard follower != nil else { return false }
         log.isRepairedByRebuild = true
@@ -128,9 +128,11 @@ extension Partition {
         guard let isHighWatermarkCurrent = leader?.isHighWatermarkCurrent else {
             return .failure(.notLeaderOrFollower)
         }
-        // Reject the rebuild in two cases. An offset gap that no other replica has confirmed may be a lost segment
-        // whose records the follower still has. After a compaction above the high watermark, the follower cannot know
-        // which later records have replaced the removed records.
+        // Reject the follower's rebuild in two cases:
+        // - This log has an offset gap that no other replica has confirmed. The gap may be a lost segment whose records
+        //   the follower still has.
+        // - This log was compacted above the high watermark. The follower could not determine which later records have
+        //   replaced the removed records.
         guard log.health.unconfirmedGaps.isEmpty,
             isHighWatermarkCurrent || !log.isCompacted(from: highWatermark)
         else { return .failure(.offsetNotAvailable) }

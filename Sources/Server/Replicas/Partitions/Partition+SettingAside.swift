@@ -125,7 +125,7 @@ extension Partition {
     /// store.
     private func impactOfKeeping(_ removal: Removal) -> SetAsideImpact {
         guard context.isDeletionHeld else { return removal.impact ?? .possiblyCommitted }
-        // Raise the classification by one level while deletions are suspended after a quorum recovery. The normal
+        // While deletions are suspended after a quorum recovery, choose the next more severe classification. The normal
         // classification assumes that the leader was elected from a current ISR. A recovered quorum may have an
         // outdated ISR, which can include a replica that lacks committed records.
         return removal.impact == nil ? .possiblyCommitted : .committed
@@ -196,8 +196,8 @@ extension Partition {
         lowerCheckpointsToLogEnd()
     }
 
-    /// Clears the log's record that recovery has found a data loss. Call this method once the replica leads or has
-    /// caught up with its leader.
+    /// Clears the data loss that log recovery has noted in the log's manifest file. Call this method once the replica
+    /// is the leader or has caught up with its leader.
     func clearLoss() {
         guard log.loss != nil else { return }
         do throws(LogError) {
@@ -208,8 +208,9 @@ extension Partition {
         }
     }
 
-    /// Reports the records that were missing at startup as lost if this replica leads without them. A follower fetches
-    /// the records again (docs/design/storage.md).
+    /// Handles the records that were missing from the log at startup. If this replica becomes the leader without them,
+    /// they are reported as lost. A follower reports nothing, because it fetches the records again
+    /// (docs/design/storage.md).
     private func reportMissingRecords(isLeader: Bool) {
         // A partition in its first leader epoch belongs to a new topic with the same name.
         guard let offsets = context.node.setAside.takeMissingOffsets(of: name), isLeader,
@@ -218,9 +219,9 @@ extension Partition {
         reportLostRecords(.missingFiles, offsets: offsets) {}
     }
 
-    /// Clears the recorded data loss of a replica that becomes the leader. If the log's journal was lost, the loss
-    /// recorded in the log's manifest file is the only evidence that records may be missing. The loss is then cleared
-    /// only after its report is durable.
+    /// Clears the data loss that is noted in the log's manifest file, when the replica becomes the leader. If the
+    /// journal was lost, that note is the only evidence that records may be missing. In that case, this method first
+    /// stores a durable report of the loss, and clears the note afterwards.
     func reportAndClearLoss() {
         guard log.loss?.isJournalLost == true else { return clearLoss() }
         let epoch = assigned.leaderEpoch

@@ -9,8 +9,8 @@ internal import Telemetry
 
 /// Replaces the current log with a complete future log.
 extension Partition {
-    /// Returns the decision of the `RemovalPolicy` about the current log, which the complete `moved` is about to
-    /// replace.
+    /// Returns whether the `RemovalPolicy` permits the removal of the current log, and whether that log must be kept
+    /// for an operator. The complete future log of `moved` is about to replace the current log.
     func decideReplacement(by moved: FutureReplica) -> RemovalPolicy.Decision {
         let end = moved.log.logEndOffset
         let sender = moved.rebuilder == nil ? nil : followedLeadership
@@ -24,14 +24,15 @@ extension Partition {
         try writeMoveMarker(to: moved.directory)
         let fileSystem = context.node.world.fileSystem
         do throws(LogError) {
-            // The future log must be durably named as a future log before the current log is renamed.
+            // The future log of a rebuild has so far been named like a deleted log. Durably give it the name of a
+            // future log before the current log is renamed, so that a startup after a crash finds it.
             if case let path = completePath(of: moved), path != moved.log.directory,
                 moved.log.isOnDisk
             {
                 try Self.renameDurably(moved.log.directory, to: path, on: fileSystem)
             }
-            // The new name of the old log contains the future log's unique ID. After a crash, that name proves that the
-            // future log is complete.
+            // Rename the current log to a name that contains the future log's unique ID. After a crash, that name
+            // proves that the future log is complete.
             return try log.renameForReplacement(moved.log.manifestHead.logID.uuid)
         } catch {
             // Undo the renaming of the future log only if the current log was not renamed. Otherwise the next startup
@@ -43,8 +44,8 @@ extension Partition {
         }
     }
 
-    /// Returns the path that the complete future log has during the swap, where the next startup finds it after a
-    /// crash.
+    /// Returns the path that the complete future log has while it replaces the current log. After a crash, the next
+    /// startup finds the future log at this path.
     private func completePath(of moved: FutureReplica) -> String {
         guard moved.directory === directory else { return moved.log.directory }
         return directory.path(ofFuture: name, moved.log.manifestHead.logID.uuid)
@@ -65,7 +66,7 @@ extension Partition {
         }
     }
 
-    /// Reverts the renaming of a future log from `original` to `path`. Does nothing if the log is still at `original`.
+    /// Renames a future log from `path` back to `original`. Does nothing if the log is still at `original`.
     private func renameFutureLog(from path: String, to original: String) {
         let fileSystem = context.node.world.fileSystem
         guard !fileSystem.exists(original), fileSystem.exists(path) else { return }
@@ -144,11 +145,13 @@ extension Partition {
 
     /// Whether the old log that a rebuild replaces may contain committed records that the new log lacks.
     ///
-    /// An ordinary rebuild after a missed compaction loses nothing. Its old log expires from the set-aside store when
-    /// the disk is low on space, because the rebuilds after an outage could otherwise fill the disk.
+    /// An ordinary rebuild after a missed compaction loses nothing. The set-aside store, which keeps the old log,
+    /// deletes such a log when the disk is low on space. Otherwise the many rebuilds after an outage could fill the
+    /// disk.
     ///
-    /// Other rebuilds may lose records. A leader that runs Apache Kafka does not detect lost segments. After an unclean
-    /// election, a leader may lack both a compacted value and the record that had overwritten that value.
+    /// Other rebuilds may lose records, because the leader's log may be incomplete. A leader that runs Apache Kafka
+    /// does not detect its own lost segments. After an unclean election, a leader may lack both a value that compaction
+    /// has removed and the later record with the same key.
     private var impactOfReplacedLog: SetAsideImpact {
         let isOrdinary =
             rebuildCause == .missedCompaction && !context.isDeletionHeld
@@ -171,7 +174,7 @@ extension Partition {
                 node.log.recordsSetAside(entry)
                 node.setAside.requestScan()
             } catch {
-                // The old log keeps its name, and the next startup tries again.
+                // The old log stays where it is, and the next startup tries again to move it into the set-aside store.
                 node.log.warn("setAsideFailed", ["partition": entry.partition, "cause": error])
             }
         }

@@ -18,15 +18,15 @@ extension Partition {
                     .flushBeforeAck
     }
 
-    /// Schedules a sync for an unsynced transaction marker, unless a sync is already in flight. In that case,
-    /// `acknowledgeUnsyncedRecords` decides after that sync whether another sync is needed, because ordinary records
-    /// after the marker need none.
+    /// Schedules a sync for an unsynced transaction marker, unless a sync is already in flight. After that running
+    /// sync, `acknowledgeUnsyncedRecords` starts another sync only if a marker is still unsynced, because ordinary
+    /// records need no sync with `flush.before.ack=false`.
     func syncTransactionMarker() {
         if syncState == .idle { replicaManager.groupCommit.add(self) }
     }
 
-    /// Acknowledges the records that were appended during a sync, if the topic does not require their sync. Starts the
-    /// next sync instead if these records include a transaction marker.
+    /// In a topic with `flush.before.ack=false`, acknowledges the records that were appended while a sync was running.
+    /// If these records include a transaction marker, this method starts another sync instead.
     func acknowledgeUnsyncedRecords() {
         if !settings.flushBeforeAck, role != .idle { syncIfNeeded() }
     }

@@ -51,7 +51,8 @@ extension Partition {
         case .records(let records):
             result.records = records.pieces.map { OutgoingChunk.bytes($0) }
             result.hasMore = records.end < result.readableEnd
-            // One read returns a limited number of remote bytes, so waiting for `fetch.min.bytes` would not help.
+            // Treat the response as full. One read returns only a limited number of bytes from remote storage, so
+            // waiting for `fetch.min.bytes` would add no records.
             result.isResponseFull =
                 result.hasMore && (limit.bytes < target.maxBytes || !records.pieces.isEmpty)
             guard isReadCommitted else { break }
@@ -134,10 +135,11 @@ extension Partition {
         abortTransactionsWithLostMarkers()
     }
 
-    /// Aborts the open transactions of a leader that has only remote records (docs/design/tiered-storage.md).
+    /// Aborts the open transactions if the leader's local log is empty and all its records are in remote storage
+    /// (docs/design/tiered-storage.md).
     ///
-    /// A segment is uploaded only after its transactions have ended. The markers of these transactions were therefore
-    /// lost with the local log, and their coordinators will not send the markers again.
+    /// A segment is uploaded only after its transactions have ended. If a transaction still appears open, its marker
+    /// was therefore lost with the local log. The transaction coordinator will not send that marker again.
     private func abortTransactionsWithLostMarkers() {
         guard leader != nil, log.remoteStartOffset != nil, log.logStartOffset == log.logEndOffset,
             let producers = log.producers
@@ -162,9 +164,9 @@ extension Partition {
         guard follower != nil || isWaitingToLead, !areAppendsBlocked, !lifecycle.isTruncating,
             offset > log.logEndOffset
         else { return }
-        // A follower restarts its log because its leader has these offsets only in remote storage. An elected replica
-        // restarts its log without proof that the bucket has its records, so it sets the records aside
-        // (docs/design/tiered-storage.md).
+        // A follower discards its log because its leader has the next offsets only in remote storage. An elected
+        // replica discards its log without proof that remote storage has the same records, so it keeps a copy of the
+        // records in the set-aside store (docs/design/tiered-storage.md).
         let removal = removalOfWholeLog(
             restartingAt: offset,
             impact: isWaitingToLead ? .possiblyCommitted : impact(ofRestartingAt: offset))

@@ -50,7 +50,8 @@ package final class Partition {
 
     var produceWaiters: [DelayedProduce] = []
     var deletionWaiters: [DelayedDeleteRecords] = []
-    /// A log start offset that this leader has learned from a follower, and applies as its high watermark advances.
+    /// A follower's higher log start offset that this leader is adopting. The leader advances its own log start offset
+    /// towards this value as its high watermark advances.
     var pendingLogStart: Offset?
     var fetchWatches = PartitionWatchers()
     /// The end of the last batch that was appended with `acks=0` or `acks=1` while this replica has been the leader.
@@ -425,7 +426,8 @@ package final class Partition {
         fetchWatches.fireAll()
     }
 
-    /// Breaks the reference cycles of a future log when a simulated process ends.
+    /// Releases the future log and the rebuilder when a simulated process ends, in order to break their reference
+    /// cycles.
     package func processEnded() { (future, rebuilder) = (nil, nil) }
 
     /// Shuts the replica down because its topic was deleted or it was reassigned to another broker.

@@ -3,12 +3,13 @@ internal import Ports
 internal import Replication
 internal import ServerCore
 
-/// A read that is delayed until the records that were acknowledged before it arrived are below the high watermark.
+/// A delayed read. It waits until the high watermark has passed all records that were acknowledged before the read
+/// arrived.
 ///
-/// Kafka advances the high watermark during the append if the leader is the only in-sync replica, so a client reads its
-/// own `acks=1` write. In Martlet, the high watermark waits for the fsync, but an `acks=1` response does not. The
-/// barrier closes that gap on the read path, so that producers do not wait and consumers never see records that are not
-/// on disk (docs/design/replication.md).
+/// Kafka advances the high watermark during the append if the leader is the only in-sync replica, so a client can read
+/// its own `acks=1` write at once. In Martlet, the high watermark waits for the fsync, but an `acks=1` response does
+/// not. Delaying the read gives clients the same guarantee as in Kafka. Producers do not have to wait, and consumers
+/// never see records that are not on disk (docs/design/replication.md).
 final class ReadBarrier {
     /// The maximum time that a read waits at the barrier. The read is then served from the current high watermark.
     static let waitMax = Duration.seconds(2)
@@ -68,8 +69,8 @@ extension Partition {
     /// The offset that the high watermark must reach before a consumer's read is served; nil if the read need not wait.
     var readBarrierOffset: Offset? {
         guard let leader else { return nil }
-        // The records of earlier leader epochs may have been acknowledged too. After a crash, the high watermark starts
-        // at its checkpointed value, and passes these records only when the leader has synced them again.
+        // Also wait for the records of earlier leader epochs, which may have been acknowledged too. After a crash, the
+        // high watermark starts at its checkpointed value, and passes these records only after the leader syncs them.
         let end = max(uncommittedAckEnd, leader.epochStart)
         return end > highWatermark && leader.commitsWithoutFollowers ? end : nil
     }

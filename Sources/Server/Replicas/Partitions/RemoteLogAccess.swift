@@ -69,9 +69,9 @@ package struct RemoteReadRequest: Sendable {
     package var minOneBatch = true
     /// True if the result must list the aborted transactions.
     package var isReadCommitted = false
-    /// True if the fetch has already waited for records. False in the fetch's first attempt, which may still find
-    /// records in its other partitions. A first attempt does not evict the unread records of other partitions from the
-    /// cache.
+    /// True if the fetch has already waited for records. False in the fetch's first attempt, in which other partitions
+    /// of the fetch may still return records. A first attempt therefore does not evict the unread remote records of
+    /// other partitions from the cache.
     package var hasWaited = true
 
     package init(_ offsets: Range<Offset>, maxBytes: Int) {

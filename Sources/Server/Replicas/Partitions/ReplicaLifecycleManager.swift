@@ -42,9 +42,9 @@ package final class ReplicaLifecycleManager {
         failedToOpen.filter { replicaManager.partitions[$0] == nil }
     }
 
-    /// Removes replicas that the image does not assign to this broker. The files of an unknown topic are kept as stray
-    /// logs, because the metadata may have lost that topic. The exception is a topic whose deletion the broker has
-    /// replayed.
+    /// Removes the replicas that the metadata image does not assign to this broker. If the image does not contain a
+    /// replica's topic, the files are kept as a stray log, because the metadata may have lost that topic. The files are
+    /// not kept as a stray log if the broker has seen the topic's deletion in the metadata log.
     package func reconcile() {
         mustReconcile = false
         for partition in replicaManager.partitionsInOrder {
@@ -133,8 +133,8 @@ package final class ReplicaLifecycleManager {
         if moveMarkers.contains(where: { $0.key == key && storage.directory($0.target) == nil }) {
             return true
         }
-        // If a replica without a log was elected when the topic was undeleted, the operator has accepted an empty
-        // partition.
+        // The log of an undeleted topic may be in an offline directory. Ignore that case if this replica was elected
+        // without a log when the topic was undeleted, because the operator has then accepted an empty partition.
         guard storage.hasOffline, !state.reliesOnData(of: context.nodeID) else { return false }
         return context.image.deletedTopic(key.topicID)?.partitions(on: context.nodeID)
             .contains(key.partition) == true

@@ -44,9 +44,10 @@ package protocol CorruptionListener: AnyObject {
 
 /// Retains the logs of deleted topics, and supplies the logs of undeleted topics.
 package protocol DeletedLogListener: AnyObject {
-    /// Called when a replica is removed. Returns true if the listener has taken over the replica's log.
+    /// Called when a replica is removed. Returns true if the listener retains the replica's log so that the topic can
+    /// be undeleted. The caller must then not delete the log.
     func retain(_ partition: Partition) -> Bool
-    /// Called when a replica is removed whose log could not be opened.
+    /// Called when the broker removes a replica whose log could not be opened.
     func unreadableLogRemoved(
         _ key: PartitionKey, name: TopicPartition, in directory: LogDirectoryHandle)
     /// Returns true if the broker must not create an empty log for a new replica yet, because the topic may be

@@ -8,9 +8,9 @@ internal import ServerCore
 /// Measures the replicas' latencies for the `SlowReplicaDetector`, and removes replicas with a slow disk or network
 /// link from the ISRs (docs/design/replication.md).
 extension ReplicaManager {
-    /// Includes the partition in the next check for slow replicas, if its leader is timing a replica's acknowledgement.
-    /// Call this method after each event that can start such a measurement: an append, the leader's own
-    /// acknowledgement, and a follower's fetch.
+    /// Includes the partition in the next check for slow replicas, if the partition's leader is currently measuring how
+    /// long a replica takes to acknowledge records. Call this method after each event that can start such a
+    /// measurement: an append, the leader's own acknowledgement, and a follower's fetch.
     func trackLatencies(of partition: Partition) {
         guard !partition.isMeasured, partition.leader?.isMeasuringLatencies == true,
             context.node.slowReplicas.threshold != nil
@@ -122,10 +122,13 @@ extension ReplicaManager {
         }
     }
 
-    /// Returns the partition's replicas that are on a slow disk or behind a slow link, with two exceptions. A replica
-    /// that a reassignment is waiting for is omitted, because the reassignment completes only when that replica is in
-    /// the ISR. This broker is omitted if the load of its leaderships has made it slow, because the next leader would
-    /// become slow too.
+    /// Returns the partition's replicas that are on a slow disk or behind a slow network link. Two kinds of replicas
+    /// are omitted:
+    ///
+    /// - A replica that a reassignment is waiting for, because the reassignment completes only when that replica is in
+    ///   the ISR.
+    /// - This broker's replica, if the broker is slow because of the load on the partitions that it leads. The same
+    ///   load would make the next leader slow too.
     private func slowReplicas(of partition: Partition, among slow: [SlowReplica]) -> [BrokerID] {
         guard let state = context.image.partition(partition.key) else { return [] }
         let isShrinking = state.removingReplicas.count > state.addingReplicas.count

@@ -76,8 +76,9 @@ final class ReplicaRebuilder {
         if logEnd < highWatermark { resumeFetching() }
     }
 
-    /// Records that the follower is about to append batches with offset gaps below `end`, so the rebuild must fetch the
-    /// leader's records up to `end`. Abandons the current attempt if it can no longer do so.
+    /// Extends the rebuild so that it fetches the leader's records up to `end`. Called when the follower is about to
+    /// append batches that have offset gaps below `end`. Abandons the current rebuild attempt if that attempt has
+    /// already finished fetching from the leader.
     func missedRecords(below end: Offset) {
         if state.replacement?.extendLeaderSection(to: end) == false {
             partition.abandonCopyFromLeader()
@@ -116,7 +117,8 @@ final class ReplicaRebuilder {
             partition.lifecycle.mayStartRebuild(isLogDamaged: cause == .damage)
             && manager.rebuildAttempts < Self.concurrentAttemptsMax
             && manager.descriptors.mayOpenFiles()
-        // A follower that has only missed a compaction may join the ISR while it waits for a free rebuild slot.
+        // A long wait for a free rebuild slot counts as an obstacle, except for a follower that has only missed a
+        // compaction. Such a follower may join the ISR while it waits.
         let delay = mayStart || cause == .missedCompaction ? nil : state.attemptQueued(now: now)
         state.setObstacle(findObstacle(isStarting: true) ?? delay)
         if let obstacle = state.obstacle {
@@ -195,8 +197,8 @@ final class ReplicaRebuilder {
             fetch(from: offset, .replacement(copy)) { $0.handleRecords($1, for: future) }
         case .waitForLog: future.scheduleStep(after: Self.pollInterval)
         case .releaseLeader:
-            // This fetch lets the leader remove its tombstones again. Ignore the result, because the leader also does
-            // so after a timeout.
+            // A fetch from the end of the copied range shows the leader that the copy is complete, so the leader may
+            // remove tombstones again. Ignore the result, because the leader also resumes after a timeout.
             fetch(from: copy.end, .replacement(copy)) { _, _ in future.scheduleStep(after: .zero) }
         case .abandon: fail(.failure("the copy has made no progress for several minutes"))
         case .finish: return false
@@ -259,7 +261,8 @@ final class ReplicaRebuilder {
         case .failure(let failure): fail(.failure("the leader returned \(failure.cause)"))
         case .success(let response):
             leaderResponded(highWatermark: response.highWatermark)
-            // A Kafka leader returns only committed records, and may need this follower in the ISR to commit them.
+            // A leader that runs Apache Kafka returns only committed records. Fail instead of waiting for the remaining
+            // records, because the leader may need this follower in the ISR in order to commit them.
             if response.records.isEmpty, response.highWatermark <= future.log.logEndOffset {
                 return fail(
                     .failure("the leader has not committed the records that the copy needs"))

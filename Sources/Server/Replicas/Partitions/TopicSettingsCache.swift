@@ -68,9 +68,9 @@ package final class TopicSettingsCache {
             ])
     }
 
-    /// Logs a warning for a tiered topic on a broker without tiered storage. The topic's replicas on this broker ignore
-    /// the local retention and keep their log start offsets, so they can safely become leaders
-    /// (docs/design/storage.md).
+    /// Logs a warning for a tiered topic on a broker that has no tiered storage. The topic's replicas on this broker
+    /// ignore the local retention settings and do not advance their log start offsets. These replicas can therefore
+    /// safely become leaders (docs/design/storage.md).
     private func warnOfTieredStorage(_ topic: Identifier) {
         context.node.log.write(
             .warn, "tieredTopicStoredLocally", peer: topic.text,

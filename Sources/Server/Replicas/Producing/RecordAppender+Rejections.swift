@@ -29,8 +29,8 @@ extension RecordAppender {
         for peer in peers {
             peer.runCoalesced { appender in
                 for rejected in batches {
-                    // Record NOT_LEADER_OR_FOLLOWER and not an unknown topic, because a later batch receives this error
-                    // only once the topic exists.
+                    // Store NOT_LEADER_OR_FOLLOWER instead of an error for an unknown topic. The stored error is
+                    // returned for the producer's next batch, and only once the topic exists.
                     _ = appender.replicaManager.retriableErrors.recordRejection(
                         of: rejected.batch, rejected.key, for: .notLeaderOrFollower, logEnd: .zero,
                         now: appender.context.loop.now)

@@ -43,8 +43,8 @@ extension ReplicaFetcher {
             confirmation: own.map { .init(latency: $0.latency, reference: $0.reference) })
     }
 
-    /// The latency of healthy replicas, which this follower reports to the leader for comparison. The value is nil
-    /// unless this broker has found the leader's broker to be a slow follower in other partitions.
+    /// The report with which this follower sends the latency of healthy replicas to the leader, for comparison. The
+    /// value is nil unless the leader's broker is a slow follower of partitions that this broker leads.
     private var referenceLatencyReport: ReferenceLatencyReport? {
         let slow = context.node.slowReplicas.current.first { $0.location.broker == leader }
         return slow.map { ReferenceLatencyReport(latency: $0.reference) }

@@ -170,9 +170,10 @@ final class ReplicaFetcher {
         }
     }
 
-    /// Reports a stalled log directory to the leader by sending one Fetch request although syncs are pending. The
-    /// request repeats offsets that are already durable and has a `MaxBytes` of 1, like the request of a follower with
-    /// a full disk (docs/design/replication.md), so the leader removes the lagging replicas from the ISR at once.
+    /// Reports a stalled log directory to the leader by sending one Fetch request, although syncs are still pending.
+    /// The request repeats the fetch offsets that are already durable, and has a `MaxBytes` of 1. A follower with a
+    /// full disk sends the same request (docs/design/replication.md). The leader therefore removes the lagging replicas
+    /// from the ISR at once.
     func reportStall() {
         isStallReportDue = true
         scheduleFetch()

@@ -4,9 +4,9 @@ internal import Replication
 package import ServerCore
 package import Wire
 
-/// A follower's report of the latency of healthy replicas, sent as a tagged field of the Fetch request
-/// (docs/design/replication.md). A broker sends the report only to a leader that it has found to be a slow follower of
-/// its own partitions. Apache Kafka ignores the field.
+/// A tagged field of the Fetch request, in which a follower reports the latency of healthy replicas
+/// (docs/design/replication.md). Broker A sends the report in its fetches from broker B only if B is a slow follower of
+/// partitions that A leads. Apache Kafka ignores the field.
 package struct ReferenceLatencyReport {
     /// The tagged field contains the latency in milliseconds as an int32.
     static let tag: UInt32 = 0x4d55

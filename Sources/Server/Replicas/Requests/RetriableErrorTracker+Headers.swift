@@ -23,7 +23,7 @@ package struct UnknownTopicBatch: Sendable {
     let key: RetriableErrorTracker.Key
     let batch: RetriableErrorTracker.Batch
 
-    /// Describes the rejected batch with `header`.
+    /// Creates the description of a rejected batch from the batch's `header`.
     ///
     /// - Parameter id: The topic ID of the request, or nil if the request identifies the topic by `name`.
     package init(id: TopicID?, name: Identifier, partition: Int32, header: RecordBatchHeader) {

@@ -21,7 +21,8 @@ struct RetriableErrorTracker {
     /// The topic of a rejected batch.
     enum Topic: Hashable {
         case id(TopicID)
-        /// A topic that the broker did not know. The tracker stores a hash, because a request can contain a long name.
+        /// The hash of the name of a topic that the broker did not know. The tracker does not store the name itself,
+        /// because a request can contain a very long name.
         case nameHash(Int)
     }
 
@@ -52,9 +53,9 @@ struct RetriableErrorTracker {
 
     /// How long the tracker remembers a rejected batch. The value is librdkafka's request timeout.
     static let lifetime = Duration.seconds(60)
-    /// The maximum number of entries in each of the tracker's two tables, one for newer and one for older entries. An
-    /// entry therefore survives at least this many other rejections. The tracker treats a producer whose entry was
-    /// dropped as if no batch had been rejected.
+    /// The maximum number of entries in each of the tracker's two tables. One table holds the newer entries and the
+    /// other table holds the older entries, so an entry is dropped only after at least this many other rejections. If a
+    /// producer's entry was dropped, the tracker behaves as if no batch of that producer had been rejected.
     static let limit = 10_000
 
     private var current: [Key: Rejection] = [:]
@@ -85,12 +86,12 @@ struct RetriableErrorTracker {
         return isSequenceGap ? earlier.reason : reason
     }
 
-    /// Returns true if `batch` directly follows a rejected batch that no leader has appended since. The leader calls
-    /// this method if the log does not know the producer.
+    /// Returns true if the sequence numbers of `batch` directly follow a rejected batch that no leader has appended
+    /// since. The leader calls this method if the log has no state for the producer.
     ///
-    /// - Parameter epochStart: the offset at which this broker's leadership began. If the log ended below that offset
-    ///   at the time of the rejection, another leader may have appended the rejected batch, and the producer's state
-    ///   may have expired since.
+    /// - Parameter epochStart: The offset at which this broker's leadership began. If the log ended below that offset
+    ///   at the time of the rejection, the result is false. Another leader may then have appended the rejected batch,
+    ///   and the producer's state may have expired since.
     func followsMissingBatch(_ batch: Batch, _ key: Key, epochStart: Offset, now: Instant) -> Bool {
         rejection(before: batch, key, now: now).map { $0.logEnd >= epochStart } ?? false
     }

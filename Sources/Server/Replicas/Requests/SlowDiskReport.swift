@@ -15,8 +15,8 @@ package struct SlowDiskReport: Equatable {
     private static let fixedSize = 24
     private static let pathBytesMax = 512
 
-    /// The latencies from which the follower's broker has concluded that its own disk is slow. The broker measures them
-    /// in the partitions that it leads.
+    /// The latencies that show that the follower's own disk is slow. The follower's broker has measured them in other
+    /// partitions, in which it is the leader.
     struct Confirmation: Equatable {
         let latency: Duration
         let reference: Duration

@@ -174,9 +174,10 @@ final class FetchSession {
 }
 
 /// The fetch sessions of one event loop, like Kafka's `FetchSessionCache`. `FetchSessionLimits` applies to the caches
-/// of all loops together.
+/// of all event loops together.
 ///
-/// A session id identifies the loop that holds the session, so a request on any connection finds it (decision 0081).
+/// A session ID encodes the event loop that holds the session, so the broker finds the session for a request on any
+/// connection (decision 0081).
 struct FetchSessionCache {
     static let evictionAge = Duration.seconds(120)
 

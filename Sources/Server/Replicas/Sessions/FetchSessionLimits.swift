@@ -14,9 +14,9 @@ enum FetchSessionLimits {
     /// The maximum total number of partitions in the fetch sessions of a broker's consumers. The sessions of consumers
     /// and followers together may have twice this number.
     static let partitionsMax = 500_000
-    /// The number of fetch session slots for followers, per log directory of each registered broker. A follower has one
-    /// session for each pair of event loop and log directory, and has at most 8 loops by default. The value suffices for
-    /// 32 loops, even after a restarted follower has left its old sessions behind.
+    /// The number of fetch session slots for followers, per log directory of each registered broker. For each log
+    /// directory, a follower opens one session per event loop, and it has at most 8 event loops by default. The value
+    /// suffices for 32 event loops, even while the old sessions of a restarted follower still exist.
     static let followerSlotsPerDirectory = 64
     /// The length of the longest valid topic name.
     static let nameBytesMax = 249

@@ -4,12 +4,12 @@ internal import RequestPipeline
 internal import ServerCore
 internal import Wire
 
-/// The authorization step that runs before an API's handler if an authorizer is configured. It removes unauthorized
-/// entries from the request and adds their errors to the response.
+/// The authorization step that runs before an API's handler if an authorizer is configured. This gate removes the
+/// unauthorized entries from the request, and appends their errors to the response.
 ///
-/// A gate only removes entries from a request and appends their errors to the response. It never removes anything from
-/// a response, and never matches response entries to request entries. A handler that can return resources that the
-/// request did not list checks them itself (docs/design/security.md).
+/// A gate never removes anything from a response, and never matches response entries to request entries. Some handlers
+/// can return resources that the request did not list. Such a handler must authorize these resources itself
+/// (docs/design/security.md).
 struct AuthorizationGate: Sendable {
     /// Authorizes a request. Returns the scope for the handler, or nil if the gate has already responded.
     let authorize: @Sendable (RequestScope, RequestAuthorizer) throws(DecodeError) -> RequestScope?

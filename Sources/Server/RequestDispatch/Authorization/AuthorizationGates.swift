@@ -63,7 +63,8 @@ extension AuthorizationGate {
             AlterPartitionReassignmentsRequest.self, .alter, \.errorCode, \.errorMessage),
         .listPartitionReassignments: .cluster(
             ListPartitionReassignmentsRequest.self, .describe, \.errorCode, \.errorMessage),
-        // A broker that requests a controller's health data needs only ClusterAction, as for its other requests.
+        // A broker uses DescribeQuorum with a tagged field to request a controller's health data. That request needs
+        // only ClusterAction, like all other requests of a broker.
         .describeQuorum: .checking(DescribeQuorumRequest.self) { request, _, access in
             let isRelayed = request.unknownTaggedFields.contains { $0.tag == NodeHealthData.tag }
             guard !access.authorize(isRelayed ? .clusterAction : .describe) else { return .allowed }

@@ -50,8 +50,9 @@ package final class RequestMonitor: Sendable {
             || error == .unknownServerError && coordinatorAPIs.contains(api)
     }
 
-    /// Returns true for a step of a protocol, and for the error with which a query reports that a feature is disabled.
-    /// A tool has no other way to find out whether a cluster has ACLs or delegation tokens.
+    /// Returns true if `error` is not a failure. This applies to errors that are normal steps of a protocol, such as
+    /// REBALANCE_IN_PROGRESS. It also applies to the errors which report that ACLs or delegation tokens are disabled,
+    /// because a tool has no other way to find out whether a cluster has these features.
     private static func isExpected(_ error: ErrorCode, of api: ApiKey) -> Bool {
         ErrorCode.protocolSteps.contains(error)
             || api == .describeAcls && error == .securityDisabled
@@ -81,8 +82,8 @@ package final class RequestMonitor: Sendable {
     ) {
         if isAuditEnabled, AuditedActions.covers(api) { audit(request(), errors: errors) }
         guard let errors, errors.count > 0, !isFromNode else { return }
-        // Only nodes fetch the metadata log. While the quorum has no leader, their failed fetches are the search for
-        // that leader, and the quorum's own checks report the missing leader.
+        // Ignore failed fetches of the metadata log. Only nodes send them, and they fail while the nodes search for the
+        // quorum leader. The health checks of the quorum already report a missing leader.
         if api == .fetch, errors.entries.first?.resource == "\(TopicPartition.metadata)" { return }
         let request = request()
         if let entry = errors.entries.first(where: { Self.isCoordinatorFailure($0.code, of: api) })
@@ -125,8 +126,9 @@ package final class RequestMonitor: Sendable {
         var failure = Failure(.api, "\(api)", origin: origin, cause: entry.code.name + detail)
         failure.host = PeerAddress.host(of: request.peer)
         failure.affectsApplications = affectsApplications
-        // Record the listener, so that Metadata failures do not count as an outage while that listener serves other
-        // clients. Healthy clients rarely request metadata, so a single failing client can send most of these requests.
+        // Record the listener, so that failed Metadata requests do not count as an outage while that listener serves
+        // other clients. Healthy clients rarely request metadata, so one failing client can send most Metadata
+        // requests.
         if api == .metadata { failure.listener = request.listener }
         return failure
     }

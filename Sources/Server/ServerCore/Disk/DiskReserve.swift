@@ -7,13 +7,14 @@ internal import Synchronization
 /// (docs/design/storage.md). These writes let a node with a full disk stay in the cluster and keep its records
 /// readable.
 ///
-/// The reserve consists of `stepCount` equal *steps*. When an essential write runs out of space, the file shrinks by
-/// one step. Each `Purpose` must leave a part of the reserve to the more important purposes. Appends that have no such
-/// purpose are blocked on that disk until the reserve has been restored.
+/// The reserve consists of `stepCount` equal parts, called *steps*. When an essential write runs out of space, the file
+/// shrinks by one step. Each kind of essential write (`Purpose`) must leave a part of the reserve for the more
+/// important kinds. All other appends are blocked on that disk until the reserve has been restored.
 ///
 /// If the file system has a fixed number of inodes, each step also holds one inode in the form of an empty file.
 ///
-/// A second file holds the space for the logs' tails. Only the writes of tails and the journal's replay may use it.
+/// A second file reserves space for the batches that the logs still hold in memory (the logs' *tails*). Only the writes
+/// of these batches and the replay of the journal may use that space.
 public final class DiskReserve: Sendable {
     /// The kinds of writes that may use the reserve, from the least to the most important.
     public enum Purpose: Sendable {
@@ -39,15 +40,16 @@ public final class DiskReserve: Sendable {
     static let name = ".martlet_reserve"
     static let sizeMin: Int64 = 256 << 10
     static let sizeMax: Int64 = 64 << 20
-    /// The divisor that limits the reserve to a fraction of a small disk.
+    /// On a small disk, the reserve is the size of the disk divided by this value, but at least `sizeMin`.
     static let diskSizeDivisor: Int64 = 16
     static let stepCount: Int64 = 16
-    /// The divisor that limits the tails to a fraction of a small disk.
+    /// The batches that the logs hold in memory may total at most the size of the disk divided by this value.
     static let diskToTailsRatio: Int64 = 64
 
-    /// The size in bytes of all steps.
+    /// The size in bytes of the complete reserve.
     public let size: Int64
-    /// The budget of the directory's tails, which holds its own disk space.
+    /// The budget for the batches that the directory's logs hold in memory. The budget reserves disk space for these
+    /// batches in a separate file.
     public let tails: TailBudget
     private let path: String
     private let reservesInodes: Bool
@@ -61,7 +63,7 @@ public final class DiskReserve: Sendable {
     /// Computes the size of the disk reserve, and takes over the reserve file that the previous process has left.
     /// Allocates no disk space.
     ///
-    /// - Parameter tailBytesMax: The memory that the directory's tails may use.
+    /// - Parameter tailBytesMax: The maximum total size of the batches that the directory's logs may hold in memory.
     public init(
         in directory: String, tailBytesMax: Int = 0, on fileSystem: any FileSystem,
         releasing: @escaping @Sendable () -> Void
@@ -110,8 +112,8 @@ public final class DiskReserve: Sendable {
     /// numbered from 0.
     private func inodePath(ofStep step: Int64) -> String { "\(path).\(step)" }
 
-    /// Returns true if writes for `purpose` may proceed on a full disk. Returns false once more important writes have
-    /// used more of the reserve than `purpose` is allowed to use, because the free space is then kept for those writes.
+    /// Returns true if writes for `purpose` may proceed on a full disk. Returns false if more of the reserve has been
+    /// released than `purpose` may use, because the released space is then kept for more important writes.
     public func admits(_ purpose: Purpose) -> Bool {
         heldSteps.withLock { $0 >= purpose.keptSteps }
     }
@@ -132,8 +134,8 @@ public final class DiskReserve: Sendable {
         try tails.allocateDiskSpace()
     }
 
-    /// Frees one of the `stepCount` equal parts of the reserved disk space. Returns false if `purpose` has already used
-    /// its whole allowance. Blocks on disk I/O.
+    /// Frees one of the `stepCount` equal parts of the reserved disk space. Returns false if writes for `purpose` may
+    /// not use any more of the reserve. Blocks on disk I/O.
     @discardableResult
     public func release(for purpose: Purpose) throws(FileError) -> Bool {
         try heldSteps.withLock { steps throws(FileError) in
@@ -154,8 +156,8 @@ public final class DiskReserve: Sendable {
         }
     }
 
-    /// Releases reserved space until the disk has free bytes and inodes for a quarter of the reserve, because opening
-    /// the logs writes files. Releases at most a quarter of the reserve. Blocks on disk I/O.
+    /// Releases reserved space, because opening the logs writes files. Stops when the free bytes and the free inodes of
+    /// the disk amount to a quarter of the reserve, or after releasing a quarter of the reserve. Blocks on disk I/O.
     public func releaseForOpeningLogs() throws(FileError) {
         let (steps, directory) = (Self.stepCount / 4, PathName.parent(of: path))
         for _ in 0..<steps {

@@ -24,8 +24,8 @@ public final class SetAsideRegistry: Sendable {
     /// The descriptions of each replica's corrupt records whose repair has failed.
     private let corrupt = Mutex<[PartitionKey: [String]]>([:])
     private let changes = Atomic<Int>(0)
-    /// For each online log directory, the value of `changeCount` up to which the last complete scan of its set-aside
-    /// store has covered the scan requests.
+    /// For each online log directory, the number of scan requests (`changeCount`) that the last complete scan of the
+    /// directory's set-aside store has covered.
     private let scannedChanges = Mutex<[String: Int]>([:])
     private let held = Mutex<Bool?>(nil)
 
@@ -58,8 +58,10 @@ public final class SetAsideRegistry: Sendable {
     /// Requests a scan of the log directories, after an entry was completed or a log was renamed as a stray log.
     public func requestScan() { changes.add(1, ordering: .acquiringAndReleasing) }
 
-    /// Records that a scan of a log directory's set-aside store has covered all scan requests up to `changeCount`. Pass
-    /// a negative value before the first scan, and nil for a directory that is no longer scanned.
+    /// Records that a scan of a log directory's set-aside store has completed.
+    ///
+    /// - Parameter changeCount: The number of calls of `requestScan` that the scan has covered. Pass a negative value
+    ///   before the first scan, and nil for a directory that is no longer scanned.
     public func recordScan(of directory: String, upTo changeCount: Int?) {
         scannedChanges.withLock { $0[directory] = changeCount }
     }

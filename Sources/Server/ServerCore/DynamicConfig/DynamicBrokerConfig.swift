@@ -160,7 +160,7 @@ public final class DynamicBrokerConfig: Sendable {
 
     // MARK: Secret files
 
-    /// Returns the watch for the first call of `checkSecretFiles`.
+    /// Returns the initial state for detecting changed secret files. Pass it to the first call of `checkSecretFiles`.
     public func makeSecretFileWatch() -> RenewalWatch {
         RenewalWatch(contentHash: state.withLock { $0.renewedSecrets.hashValue })
     }

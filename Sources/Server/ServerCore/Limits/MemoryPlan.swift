@@ -16,8 +16,9 @@ public struct MemoryPlan: Sendable {
     static let bytesPerConnection = 32 << 10
     /// The estimated memory of one partition in a fetch session.
     static let bytesPerSessionPartition = 256
-    /// The range of the default number of data loops. Each loop has its own replica fetchers, so more loops raise the
-    /// cost of the same traffic, and a container without a CPU limit sees all processors of its host.
+    /// The bounds on the default number of data event loops. The number has an upper bound because a container without
+    /// a CPU limit sees all processors of its host. Each loop has its own replica fetchers, so more loops raise the
+    /// cost of the same traffic.
     private static let defaultDataLoopCounts = 2...8
 
     /// The bytes that the broker process may use, or nil if it has no limit.
@@ -119,7 +120,8 @@ public struct MemoryPlan: Sendable {
         min(share(32) / max(directoryCount, 1), 16 << 20)
     }
 
-    /// Returns the memory budget in bytes for the tails of one log directory's logs.
+    /// Returns the memory budget in bytes for the batches that the logs of one log directory have not yet written to
+    /// their segment files.
     public func tailBytes(directoryCount: Int) -> Int {
         share(16, atMost: 64 << 20) / max(directoryCount, 1)
     }

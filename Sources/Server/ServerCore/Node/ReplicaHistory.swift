@@ -19,11 +19,11 @@ public final class ReplicaHistory: Sendable {
     private let topics = Mutex<[TopicID: [Int32: Leadership]]>([:])
     /// The topics that had a replica on this broker when the replayed metadata deleted them.
     private let deletedTopics = Mutex<Set<TopicID>>([])
-    /// The maximum size of `deletedTopics`. Further deletions are not recorded, so a log that remains of such a topic
-    /// is kept as a stray log.
+    /// The maximum size of `deletedTopics`. Further topic deletions are not recorded. If the broker still has a log of
+    /// such an unrecorded topic, it keeps that log as a stray log.
     private static let deletedTopicsMax = 100_000
-    /// The metadata offset of the quorum recovery at which the history in `topics` begins, or nil if the quorum was
-    /// never recovered.
+    /// The metadata offset of the latest quorum recovery, or nil if the quorum was never recovered. The history in
+    /// `topics` begins at this offset.
     private let recoveryOffset = Mutex<Offset?>(nil)
 
     private let followsCleanShutdown = Atomic(false)
@@ -88,9 +88,10 @@ public final class ReplicaHistory: Sendable {
         leadership(of: key).map { $0.lastUncleanEpoch > epoch } ?? false
     }
 
-    /// Returns true if this broker has shut down cleanly, and if the partition's current leader was elected cleanly in
-    /// the epoch directly after `epoch`. A restart of that leader would have started another epoch, so the leader has
-    /// every record that was committed in `epoch`.
+    /// Returns true if the partition's current leader is known to have every record that was committed in `epoch`. This
+    /// requires a clean shutdown of this broker's previous process, and a clean election of the leader in the epoch
+    /// directly after `epoch`. The leader cannot have lost records in a restart, because a restart would have started
+    /// another epoch.
     public func wasHandedOver(
         _ key: PartitionKey, after epoch: LeaderEpoch, in current: LeaderEpoch
     )

@@ -70,8 +70,8 @@ public final class NodeSecurity: Sendable {
     /// Returns the listener's TLS context, or nil for a plaintext listener.
     public func tls(of listener: String) -> (any TLSContext)? { contexts[listener] }
 
-    /// Returns the record of the clients that have accepted the listener's TLS settings, or nil for a plaintext
-    /// listener.
+    /// Returns the object that tracks whether a client has connected with the listener's current TLS settings, or nil
+    /// for a plaintext listener.
     package func tlsAcceptance(of listener: String) -> TLSAcceptance? { acceptances[listener] }
 
     // MARK: Principals

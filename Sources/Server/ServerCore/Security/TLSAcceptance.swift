@@ -1,8 +1,8 @@
 private import Synchronization
 
-/// The record of whether a producer or a consumer has connected to a listener with the listener's current certificate
-/// and truststore. If such a client exists, a failed handshake shows a mistake of the failing client rather than a
-/// mistake of the node. Usable from any thread.
+/// Tracks whether a producer or a consumer has connected to a listener with the listener's current certificate and
+/// truststore. If such a client exists, another client's failed handshake indicates a mistake of that other client, and
+/// not a mistake of the node. Usable from any thread.
 package final class TLSAcceptance: Sendable {
     private let state = Mutex((generation: 0, isAccepted: false))
 

@@ -9,13 +9,13 @@ extension ShardContext {
     private static let leaseWaitMax = Duration.seconds(1)
     private static let leasePollInterval = Duration.milliseconds(20)
 
-    /// Calls `body` with true as soon as the lease is valid. Calls it with false if the wait times out or `isCancelled`
-    /// returns true.
+    /// Calls `body` with true as soon as the broker's lease from the controller is valid. Calls `body` with false if
+    /// the wait times out or `isCancelled` returns true.
     ///
     /// The lease must cover the time of this call, not the time at which `body` runs. A successful heartbeat that was
-    /// sent after this call proves that the broker was still unfenced at the time of the call, however late its
-    /// response arrives (like Raft's ReadIndex). The wait is longer while the controller responds slowly, and while the
-    /// controller changes.
+    /// sent after this call proves that the broker was still unfenced at the time of the call, however late the
+    /// heartbeat response arrives (like Raft's ReadIndex). The wait is longer while the controller responds slowly, and
+    /// during a change of the active controller.
     public func whenLeased(
         unless isCancelled: @escaping () -> Bool, _ body: @escaping (_ isLeased: Bool) -> Void
     ) {

@@ -92,9 +92,9 @@ final class BucketOwnership: Sendable {
         state.withLock { if case .owned(_, let isConfirmed) = $0 { isConfirmed } else { false } }
     }
 
-    /// Returns a copy of the owner object `owner` that lists the identity of this broker's directory and the
-    /// incarnation IDs of all registered brokers. These values prove that the brokers do not belong to a clone of the
-    /// cluster.
+    /// Returns a copy of `owner`, the bucket object that names the owning cluster. The copy also lists the identity of
+    /// this broker's metadata directory and the incarnation IDs of all registered brokers. These values prove that the
+    /// brokers do not belong to a clone of the cluster.
     func confirmingBrokers(in owner: BucketOwner, _ context: ShardContext) -> BucketOwner {
         var next = owner
         let registered = context.image.allBrokers.map { ($0.id, $0.incarnationID.description) }
@@ -197,8 +197,8 @@ final class BucketOwnership: Sendable {
     }
 
     private func compare(_ owner: BucketOwner, in context: ShardContext) -> RemoteLogFailure? {
-        // The image has the incarnation ID of this process, because a shard receives no image from before this process
-        // registered.
+        // The metadata image always has the incarnation ID of this process, because this code never receives an image
+        // that is older than the process's registration.
         let identity = BucketOwner.BrokerIdentity(
             incarnation: context.image.broker(context.nodeID)?.incarnationID.description ?? "",
             location: location)

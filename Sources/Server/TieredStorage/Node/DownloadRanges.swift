@@ -3,7 +3,7 @@
 /// The size of a range is the smallest size times a power of two, and a range starts at a multiple of its size. A
 /// position therefore lies in only a few possible ranges.
 struct DownloadRanges: Hashable {
-    /// The possible sizes in bytes, in descending order. The list is never empty.
+    /// The possible sizes of a download range in bytes, in descending order. The list is never empty.
     private let sizes: [Int]
     private let segmentSize: Int
 
@@ -25,7 +25,8 @@ struct DownloadRanges: Hashable {
         return start..<min(start + size, segmentSize)
     }
 
-    /// Returns the download range of each size that contains the byte `position`, with the largest range first.
+    /// Returns one download range for each possible range size, with the largest range first. Each returned range
+    /// contains the byte at `position`.
     func ranges(containing position: Int) -> [Range<Int>] {
         sizes.map { range(containing: position, size: $0) }
     }

@@ -120,9 +120,9 @@ final class RemoteReadCache: Sendable {
             if case .success? = entries[key]?.result { entries[key]?.protectedUntil = time }
         }
 
-        /// Evicts unprotected entries until at most `target` bytes are in use or no unprotected entry remains. Entries
-        /// without unread records are evicted first. Within each of the two kinds, the least recently used entry is
-        /// evicted first.
+        /// Evicts cache entries until at most `target` bytes are in use, or until all remaining entries are still
+        /// protected from eviction. Entries without unread records are evicted before entries with unread records.
+        /// Within each of these two groups, the least recently used entry is evicted first.
         mutating func evict(
             downTo target: Int, except kept: [Key] = [], keepsUnread: Bool = false, now: Instant
         ) {

@@ -1,11 +1,11 @@
 internal import Model
 
-/// The number of remote bytes that were recently delivered to readers of one topic that have since reached the end of
-/// their partition's remote records.
+/// A count of the bytes that one topic's finished readers have recently received from tiered storage. A reader is
+/// finished when it has reached the end of its partition's remote records.
 ///
-/// The download budget of a fetch grows with the bytes that its partitions have delivered, but a partition without
-/// further remote records no longer contributes. Without this count, a fast consumer of many small partitions would
-/// never get more than the initial budget.
+/// A fetch has a download budget, which grows with the bytes that the fetch's partitions have delivered. A partition
+/// without further remote records no longer contributes to that budget. Without this count, a fast consumer of many
+/// small partitions would never get more than the initial budget.
 struct FinishedReads {
     /// How long the delivered bytes still increase the download budget after the last reader has finished. The time is
     /// short, because the broker cannot determine which consumer has read the bytes.
@@ -47,8 +47,9 @@ final class FetchDownloads {
     /// True if at least one remote read of this fetch has returned records, or will be retried after a download or a
     /// delay.
     var isProgressing = false
-    /// The bytes that were recently delivered from partitions without further remote records (`FinishedReads`). The
-    /// value is the maximum over the topics of this fetch, and increases the fetch's download budget.
+    /// The number of bytes that were recently delivered from partitions that have no further remote records
+    /// (`FinishedReads`). Each topic has its own count, and this value is the highest count among the topics of this
+    /// fetch. The value increases the fetch's download budget.
     var finishedBytes = 0
     private let initialBudget: Int
     private var deliveredBytes = 0
@@ -56,8 +57,8 @@ final class FetchDownloads {
 
     init(initialBudget: Int) { self.initialBudget = initialBudget }
 
-    /// Adds a partition's delivered and unread bytes to the download budget of the fetch. `cursor` is the position of
-    /// the partition's next read.
+    /// Includes one partition in the download budget of the fetch. The partition's delivered bytes increase the budget,
+    /// and its downloaded but unread bytes use up the budget. `cursor` is the position of the partition's next read.
     func addReader(at cursor: SegmentCursor) {
         deliveredBytes += cursor.sequentialBytes
         unreadBytes += cursor.unreadBytes

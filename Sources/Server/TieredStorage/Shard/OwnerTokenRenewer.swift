@@ -8,14 +8,15 @@ internal import ServerCore
 internal import Telemetry
 
 /// The periodic task that checks that this cluster owns its key prefix in the bucket, and renews the random token that
-/// proves the ownership (docs/design/tiered-storage.md). Confined to the loop of the first shard.
+/// proves the ownership (docs/design/tiered-storage.md). Confined to the event loop of the first shard.
 ///
-/// One run adds a token to the cluster metadata, and the next run writes that token to the bucket's owner object. The
-/// other brokers have received the token by then.
+/// One run of the task adds a token to the cluster metadata. The next run writes that token to the *owner object*,
+/// which is the bucket object that names the owning cluster. The other brokers have received the token by then.
 ///
 /// Only a *confirmed* broker, which is known not to belong to a clone of the cluster, renews the token. Any other
-/// broker can only write a claim to the owner object, so a clone never fences a running original. A confirmed broker
-/// rejects such claims, and confirms the other brokers of its own cluster.
+/// broker can only write a *claim*, which is a request to take over the prefix, to the owner object. A confirmed broker
+/// rejects such claims, so a clone never fences the original cluster while that cluster is running. A confirmed broker
+/// also confirms the other brokers of its own cluster.
 final class OwnerTokenRenewer {
     /// An ownership token that was added to the cluster metadata, but is not yet in the bucket's owner object.
     private struct IssuedToken {
@@ -49,8 +50,9 @@ final class OwnerTokenRenewer {
         if changeOffset == nil || delta.configs.elements.contains(where: { $0.kind == .topic }) {
             changeOffset = context.image.position.lastOffset
         }
-        // Add a restarted broker to the bucket's owner object at once. A rolling restart can move all brokers to other
-        // machines within one task interval, and no broker could then prove that the cluster is the original.
+        // After a broker has restarted, immediately list its new process in the bucket's owner object. A rolling
+        // restart can move all brokers to other machines before this task runs again. No broker could then prove that
+        // this cluster is the original cluster and not a clone.
         let hasNewProcess = delta.brokers.elements.contains {
             delta.before.broker($0)?.incarnationID != context.image.broker($0)?.incarnationID
         }
@@ -91,8 +93,8 @@ final class OwnerTokenRenewer {
     }
 
     private func advanceClaim(to owner: BucketOwner) {
-        // Continue only while the broker's lease is being renewed. Otherwise its list of registered brokers may be
-        // outdated.
+        // Continue the takeover of the key prefix only while the controller is renewing this broker's lease. Otherwise
+        // this broker's list of registered brokers may be outdated.
         guard context.node.lease.isRenewing(at: context.loop.clock) else { return finish(nil) }
         let ownership = service.ownership
         var next = owner

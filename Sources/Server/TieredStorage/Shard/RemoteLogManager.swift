@@ -225,7 +225,8 @@ package final class RemoteLogManager: RemoteLogAccess {
     }
 
     package func status(of partition: Partition) -> RemoteLogStatus? {
-        // A cluster that does not own the bucket keeps the remote records of a topic without tiered storage.
+        // Also report a status if the topic has tiered storage disabled but still has remote records. A cluster keeps
+        // such records if it does not own the bucket.
         let isHeld = partition.log.remoteStartOffset != nil && service.ownership.denial != nil
         guard partition.settings.tiering != nil || isHeld,
             partition.role == .leader || partition.isWaitingToLead

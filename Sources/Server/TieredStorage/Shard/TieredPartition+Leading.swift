@@ -187,9 +187,9 @@ extension TieredPartition {
     /// If tiered storage was disabled for the topic, announces in the remote log metadata that all segments will be
     /// deleted (docs/design/tiered-storage.md).
     ///
-    /// The record that starts a deletion could be committed after tiered storage is enabled again. The leader therefore
-    /// commits this announcement first. A replica that has read the announcement keeps its local copies of the affected
-    /// records.
+    /// The metadata record that starts a segment's deletion could be committed late, after tiered storage has been
+    /// enabled again. The leader therefore commits this announcement before it starts any deletion. A replica that has
+    /// read the announcement keeps its local copies of the records in these segments.
     func withdrawSegments() {
         guard mayLead, !context.isDeletionHeld, deleting.mayStart(at: context.loop.now),
             let segments = segmentsOfDisabledTopic, !segments.isEmpty,

@@ -12,16 +12,18 @@ internal import ServerCore
 /// with the local segments. The replica performs this comparison even if its disk is full
 /// (docs/design/tiered-storage.md).
 extension TieredPartition {
-    /// On a disk that is low on space, each pass tries to free the size of the local log divided by this number.
+    /// On a disk that is low on space, each run of local retention tries to free a fraction of the local log. That
+    /// fraction is 1 divided by this number.
     private static let lowSpaceDivisor: Int64 = 4
 
     func applyLocalRetention() {
         guard let tiering = settingsForLocalRetention() else { return }
         do throws(LogError) {
-            // Mark the log as tiered before any segment is deleted. With that mark, the log also persists its
-            // start offset when total retention deletes local segments.
+            // Mark the log as tiered before any segment is deleted. A log with that mark also persists its start offset
+            // when `retention.ms` or `retention.bytes` deletes local segments.
             if partition.log.isOnDisk { try partition.log.markTiered() }
-            // The limit of zero makes this call delete nothing. The call only rolls an expired active segment.
+            // This call deletes nothing, because no segment is below offset zero. The call only rolls the active
+            // segment if that segment has expired.
             _ = try partition.log.deleteUploadedSegments(
                 below: .zero, age: tiering.localRetention, bytes: tiering.localRetentionBytes,
                 highWatermark: partition.highWatermark, now: context.loop.wallTime)

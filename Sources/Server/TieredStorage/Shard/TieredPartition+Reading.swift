@@ -215,7 +215,8 @@ extension TieredPartition {
             do throws(ReadInterruption) {
                 try segment.download(positions, preferredBytes: preferredBytes)
             } catch {
-                // A failure stays in the cache, so the reader receives it when it repeats the read.
+                // If the download has failed, make the reader repeat its read immediately. The cache keeps the failure,
+                // so the repeated read returns that failure.
                 if !wait(after: error) { _ = wait(after: .throttled(until: context.loop.now)) }
             }
             cursors[offset]?.unreadBytes += segment.requestedBytes
@@ -393,8 +394,8 @@ extension TieredPartition {
         return found + local
     }
 
-    /// Returns a range of remote offsets that starts at `offset`, and at least the aborted transactions whose markers
-    /// are in that range.
+    /// Returns a range of remote offsets that starts at `offset`, together with all aborted transactions whose abort
+    /// markers are in that range. The list may also contain other aborted transactions.
     private func abortMarkers(from offset: Offset, in remote: RemoteLog) throws(ReadInterruption)
         -> (offsets: Range<Offset>, transactions: [AbortedTransaction])
     {

@@ -13,13 +13,13 @@ extension TieredPartition {
     /// unreadable remote segments again.
     private static let suspectIntervals = 10
 
-    /// Downloads and verifies a remote segment. If its condition (such as intact, missing or corrupt) has changed,
-    /// records the new condition in the remote log metadata.
+    /// Downloads and verifies a remote segment. If the segment's condition (such as intact, missing or corrupt) has
+    /// changed, writes the new condition to the remote log metadata.
     ///
     /// - Parameters:
     ///   - offsets: The offsets at which the segment must have the same records as the local log.
-    ///   - completion: Receives true if the segment is intact. It receives false without a failure if the replica's
-    ///     role or leader epoch has ended.
+    ///   - completion: Receives true if the segment is intact. Receives false and no failure if the replica's role or
+    ///     leader epoch has changed in the meantime.
     func verify(
         _ segment: RemoteSegmentMetadata, comparing offsets: Range<Offset>,
         completion: @escaping (_ isIntact: Bool, RemoteLogFailure?) -> Void

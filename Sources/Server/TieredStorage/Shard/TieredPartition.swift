@@ -73,11 +73,13 @@ final class TieredPartition {
     var wakeTime = Instant.distantFuture
     /// The positions at which recent reads stopped, keyed by the offset that each reader will request next.
     var cursors: [Offset: SegmentCursor] = [:]
-    /// The offsets that the latest read has returned, and the position at which that read started.
+    /// The offsets that the latest remote read has returned, and the position in the remote segment at which that read
+    /// started.
     var latestRead: (offsets: Range<Offset>, start: SegmentCursor)?
     /// The searches for aborted transactions that a download has interrupted, keyed by the offsets of their reads.
     var abortSearches: [Range<Offset>: AbortedTransactionSearch] = [:]
-    /// The aborted transactions that the latest search has read from the transaction indexes.
+    /// A cache of the aborted transactions that the latest search has read from the transaction indexes of the remote
+    /// segments.
     var scannedAborts = ScannedAborts(at: .zero)
     /// The searches by timestamp that wait for a download.
     var waitingSearches: [() -> Void] = []

@@ -35,7 +35,8 @@ struct CachedSegment {
     private struct MissingSource {
         let positions: Range<Int>
         let entry: Range<Int>
-        /// False if the download of the entry has not started.
+        /// True if the cache already has `entry`, even if its download is still running. False if the download has not
+        /// started.
         let isCached: Bool
     }
 
@@ -210,9 +211,9 @@ struct CachedSegment {
         if let interruption { throw interruption }
     }
 
-    /// Throws if the cache has too little free memory for the compressed or encrypted chunks in `needed`. In that case,
-    /// this method also shrinks the reader's cache entry to the start of its next batch, which frees memory for the
-    /// other partitions.
+    /// Throws if the cache has too little free memory for the compressed or encrypted chunks in `needed`. Before it
+    /// throws, this method drops the bytes before the reader's next batch from the reader's cache entry, which frees
+    /// memory for other partitions.
     private func requireAdmission(
         of needed: [(key: RemoteReadCache.Key, size: Int)], toRead positions: Range<Int>
     ) throws(ReadInterruption) {

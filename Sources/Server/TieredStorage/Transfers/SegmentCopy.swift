@@ -25,7 +25,8 @@ final class SegmentCopy {
     private let service: RemoteLogService
     private let isWanted: () -> Bool
     private let completion: (RemoteLogFailure?) -> Void
-    /// Called when the copy starts, and repeatedly while the copy waits for its quota.
+    /// The callback that reports progress. It is called when the segment's upload starts, and repeatedly while the
+    /// upload waits for the copy quota.
     var progressed: () -> Void = {}
     private var context: ShardContext { partition.context }
     private var name: RemotePartitionName {

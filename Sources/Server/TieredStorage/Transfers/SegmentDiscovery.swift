@@ -39,7 +39,8 @@ final class SegmentDiscovery {
     var localRecordsStart: Offset?
     /// Returns true if a segment in the bucket must not be added to the remote log metadata.
     var isExcluded: (RemoteSegmentMetadata) -> Bool = { _ in false }
-    /// Returns true if the log needs a segment even if another cluster has marked the segment as deleted.
+    /// Returns true if the partition needs the given segment. Such a segment is kept even if another cluster has marked
+    /// it as deleted in the bucket.
     var isNeeded: (RemoteSegmentMetadata) -> Bool = { _ in false }
 
     /// Creates the search for one partition and leader epoch.
@@ -58,9 +59,10 @@ final class SegmentDiscovery {
     private var list: RemoteSegmentList? { service.metadata[name.key] }
 
     func start() {
-        // An outage of the object store must not block the producers of a partition that shows no sign of data loss.
-        // Remote log metadata that extends beyond the log is such a sign, because an interrupted search may have added
-        // only some of the bucket's segments. The replica would then reuse the offsets of the remaining segments.
+        // If the object store is unavailable, skip the search so that producers are not blocked, unless the partition
+        // shows a sign of data loss. Remote log metadata that extends beyond the local log is such a sign. An
+        // interrupted search may then have added only some of the bucket's segments to the metadata, and a leader that
+        // skipped the search would reuse the offsets of the other segments.
         let isBehindIndex =
             list?.segments.contains { $0.state == .copyFinished && $0.endOffset >= logEnd } == true
         let hasHistory = (logEnd > .zero || list != nil) && !isBehindIndex
@@ -78,7 +80,7 @@ final class SegmentDiscovery {
             case .success(let end):
                 let indexedEnd = list?.segments.map(\.offsets.upperBound).max() ?? .zero
                 if end ?? .zero > max(logEnd, indexedEnd) { listSegments() } else { finish(nil) }
-            // A damaged manifest must not hide the other segments.
+            // If one segment's manifest is damaged, list the bucket, so that the other segments are still found.
             case .failure(let error) where error.isDamage: listSegments()
             case .failure(let error) where hasHistory: skip(because: error.description)
             case .failure(.encryption): listSegments()
@@ -109,8 +111,8 @@ final class SegmentDiscovery {
         finish(nil)
     }
 
-    /// True if this cluster is known to upload nothing, so that all new segments in the bucket belong to another
-    /// cluster.
+    /// True if this cluster is known not to upload to the bucket, because the bucket is read-only or another cluster
+    /// owns it. All new segments in the bucket then belong to another cluster.
     private var isBucketOfOtherCluster: Bool {
         context.isBucketReadOnly || service.ownership.denial?.reason == .otherCluster
     }

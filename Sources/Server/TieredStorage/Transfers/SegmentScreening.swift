@@ -70,7 +70,8 @@ final class SegmentScreening {
         guard !rejected.contains(segment.id) else { return false }
         guard segment.endOffset >= logEnd, logEnd > .zero, !isLogEndConfirmed else { return true }
         // No remote segment contains the local log's last batch, for example because retention has deleted that
-        // segment. Accept the later segments only if nothing suggests that another cluster has uploaded them.
+        // segment. The records therefore cannot be compared. Accept a segment beyond the local log only if nothing
+        // suggests that another cluster has uploaded it.
         let remote = remoteLog()
         let mayBeCopy = service.ownership.denial?.reason == .otherAddresses
         guard remote.list.hasForeignSegments || mayBeCopy && remote.part(at: logEnd - 1) == nil
@@ -81,9 +82,11 @@ final class SegmentScreening {
         return false
     }
 
-    /// Before the local log is restarted after a later remote segment, compares the last local batch with the remote
-    /// batch at the same offset. If the batches differ although their leader epochs are equal, marks that remote
-    /// segment and its successors as containing different records (`otherRecords`).
+    /// Compares the last local batch with the remote batch at the same offset. This check runs before the local log is
+    /// reset to start at the end of a later remote segment.
+    ///
+    /// If the two batches differ although their leader epochs are equal, this method marks the compared remote segment
+    /// and all later segments as containing different records (`otherRecords`).
     func screenRestart(then: @escaping Completion) {
         let (log, offset) = (partition.log, logEnd - 1)
         let later = remoteLog().list.segments(reaching: offset).filter {
@@ -96,8 +99,8 @@ final class SegmentScreening {
         else { return then(nil) }
         compareWithLog(segment, at: offset, orFail: then) { [self] isSame in
             guard isSame == false else { return then(nil) }
-            // The later segments are recorded before `segment`. If the append is interrupted, `segment` is still
-            // unmarked, so the next attempt finds the difference again.
+            // Mark the later segments first, and `segment` last. If the append to the remote log metadata is
+            // interrupted, `segment` is still unmarked, so the next attempt finds the difference again.
             let changes =
                 (later.filter { $0.endOffset > offset && $0.id != segment.id } + [segment]).map {
                     SegmentCondition.otherRecords.change(of: $0.id)

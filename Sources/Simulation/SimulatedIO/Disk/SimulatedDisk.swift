@@ -32,10 +32,12 @@ public final class SimulatedDisk: @unchecked Sendable {
     private static let defaultSyncLatency = 60...600
     /// The extra latency that is added to every fsync.
     public var extraSyncLatency = Duration.zero
-    /// The longest time that a flusher thread waits for a processor before it starts a turn, or nil if it never waits.
+    /// The longest time that a flusher thread waits for a CPU before it starts its next piece of work, or nil if the
+    /// thread never waits.
     public var threadDelayMax: Duration?
-    /// The size in bytes that the disk reports. The broker derives the limits of its journal and of its tails from this
-    /// size. The size does not limit the writes, which fail only while `isFull` is true.
+    /// The size in bytes that the disk reports. From this size, the broker derives the limits for its journal and for
+    /// the batches that its logs keep in memory. The size does not limit the writes, which fail only while `isFull` is
+    /// true.
     public var totalBytes = SimulatedFileSystem.freeBytes
     /// The end of the current disk stall. No fsync completes before this time.
     public private(set) var stalledUntil = Instant.zero
@@ -240,7 +242,8 @@ public final class SimulatedDisk: @unchecked Sendable {
         for file in paths.compactMap(file(at:)) { file.synced(file.mark) }
     }
 
-    /// Returns a random delay for the next turn of a flusher thread. One turn in four is delayed.
+    /// Returns a random delay before a flusher thread starts its next piece of work. On average, one call in four
+    /// returns a delay, and the other calls return zero.
     func randomThreadDelay() -> Duration {
         guard let threadDelayMax, time.randomInt(0...3) == 0 else { return .zero }
         return time.microseconds(0...Int(threadDelayMax.inMilliseconds) * 1_000)
@@ -296,8 +299,8 @@ public final class SimulatedDisk: @unchecked Sendable {
 
     func synced(_ directory: DiskDirectory) {
         guard !ignoresSyncs else { return countOperation() }
-        // Also sync the earlier changes of a file that was renamed from another directory. The rename cannot become
-        // durable before the changes that gave the file its old name.
+        // If a file was renamed into this directory from another directory, also sync the earlier changes of that
+        // file's directory entry. The rename cannot become durable before the changes that gave the file its old name.
         var (synced, pending) = ([DirectoryEntryChange](), [DirectoryEntryChange]())
         var foreignNames: [DirectoryEntryChange.Name] = []
         for change in nameChanges.reversed() {

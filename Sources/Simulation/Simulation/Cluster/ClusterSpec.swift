@@ -60,8 +60,8 @@ public struct ClusterSpec: Sendable {
             })
     }
 
-    /// Returns the `diskBytes` of a seed. Two seeds in seven have disks so small that the budget for the tails is only
-    /// 16 or 48 KiB.
+    /// Returns the disk size (`diskBytes`) for a seed. Two seeds in seven have very small disks, on which the logs of a
+    /// directory may keep only 16 or 48 KiB of batches in memory.
     static func diskBytes(for seed: UInt64) -> Int64? { [2: 1 << 20, 4: 3 << 20][seed % 7] }
 
     var controllers: [Member] { members.filter(\.role.isController) }

@@ -42,7 +42,8 @@ public final class SimulatedNode: @unchecked Sendable {
     private var process: SimulatedProcess?
     private let hasListenerLoop: Bool
     private var threadCounts: ThreadCounts
-    /// The server and event loops of each process that has run on this node. The data loops come first.
+    /// The server and the event loops of each process that has run on this node. Each `loops` array starts with the
+    /// data loops, which serve the partitions.
     private var servers: [(server: BrokerServer, loops: [SimulatedLoop])] = []
     /// The bucket of the node's tiered storage, or nil if the node has no tiered storage.
     var objectStore: SimulatedObjectStore?
@@ -98,7 +99,8 @@ public final class SimulatedNode: @unchecked Sendable {
         }
     }
 
-    /// Writes the entries of a stopped node's journals to their segments, and leaves the journals unchanged.
+    /// Replays the journals of a stopped node, so that the segment files contain all batches from the journals. The
+    /// journals stay unchanged.
     func restoreSegmentsFromJournals() {
         let fileSystem = SimulatedFileSystem(
             disk, SimulatedProcess(host: host, time: time, clock: clock))

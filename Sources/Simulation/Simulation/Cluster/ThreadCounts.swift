@@ -6,8 +6,9 @@ internal import Model
 /// seeds, all nodes have the same number of loops, as in most real clusters. In the other seeds, each node chooses
 /// another number whenever it starts.
 struct ThreadCounts {
-    /// The ranges of loop counts, from which a seed chooses uniformly. Small counts are frequent, because each loop
-    /// adds timers and replica fetchers to the cost of a seed.
+    /// The possible ranges for the number of event loops. A seed chooses each element with the same probability. The
+    /// small ranges are repeated, because each event loop adds timers and replica fetchers, which make the simulation
+    /// slower.
     private static let loopRanges =
         Array(repeating: 1...2, count: 8) + Array(repeating: 2...4, count: 8)
         + Array(repeating: 5...8, count: 3) + [9...32]

@@ -69,7 +69,8 @@ final class HealthOracle {
             defer { outages[outage] = state }
             state.since = since ?? state.since
             guard now - state.since >= Self.outageMax - Self.clientDelay else { continue }
-            // A cluster in which no broker responds is reported as unreachable.
+            // If no broker responds, there is no report. That counts as an explanation of the outage, because the
+            // operator then sees that the cluster is unreachable.
             let report = cluster.observeHealth().map(HealthReport.init)
             if report.map({ explains($0, outage, partitions) }) ?? true { state.explained = now }
             guard now - state.since >= Self.outageMax else { continue }
@@ -95,13 +96,15 @@ final class HealthOracle {
                     $0.isOf(.quorumMajority, .voterReplaced, .voterBehind)
                 }
         case .missingRecords(let partition):
-            // The records can be reported only after their broker has returned.
+            // Accept any problem of this partition other than failing writes or reads. The health checks can report the
+            // missing records themselves only after the broker that had these records has returned.
             return report.problems.contains {
                 $0.partitions.contains(partition) && !$0.isOf(.writesFailing, .readsFailing)
             }
         case .writes, .reads:
             var hosts = Set(partitions.flatMap { cluster.checker.inSync($0) })
-            // A consumer may still fetch from an isolated follower that has not learned of its removal from the ISR.
+            // With follower fetching, accept a problem on any broker as the cause. A consumer may still fetch from an
+            // isolated follower that has not learned of its removal from the ISR.
             if case .reads = outage, cluster.plan.fetchesFromFollowers {
                 hosts.formUnion(cluster.brokers.map(\.id))
             }
@@ -145,8 +148,8 @@ final class HealthOracle {
         return found
     }
 
-    /// The voters according to the quorum leader, each represented by its node. An element is nil if the voter's disk
-    /// was replaced.
+    /// The nodes of the voters in the quorum leader's current voter set. An element is nil if that voter's disk was
+    /// replaced.
     private var voters: [SimulatedNode?] {
         var keys: [ReplicaKey] = []
         cluster.controller?.runOnQuorumLoop { keys = $0.quorumVoters }
@@ -213,21 +216,23 @@ final class HealthOracle {
         return false
     }
 
-    /// Returns true if the history of a partition justifies a health report of lost or set-aside records.
+    /// Returns true if the partition's history justifies a health finding that reports lost records, or records that a
+    /// broker has set aside (removed from the log, but kept on disk).
     ///
-    /// A replica that has lost synced records may lead if no other replica has them. The broker must then report the
-    /// loss, because it cannot know that the records were uncommitted.
+    /// A replica that has lost synced records may become the leader if no other replica has these records. The broker
+    /// must then report the loss, because it cannot determine that the records were uncommitted.
     private func isConfirmed(_ finding: HealthFinding, in partition: TopicPartition) -> Bool {
         finding.isOf(.lostRecords)
             ? cluster.checker.hadLeaderWithLostEnd(in: partition)
             : mayHaveSetRecordsAside(partition, finding)
     }
 
-    /// Returns true if a broker may have set records aside without knowing whether they are still needed. The
-    /// replication invariants detect an actual loss.
+    /// Returns true if a broker may have set records aside as a precaution, which means that it has removed them from
+    /// the log but kept them on disk. The replication invariants detect an actual loss.
     ///
-    /// After an unclean election, a follower cannot know whether the records that it truncates were committed. A
-    /// metadata snapshot does not show whether a log was reassigned, or whether its assignment was lost.
+    /// There are two such cases. After an unclean election, a follower cannot determine whether the records that it
+    /// truncates were committed. After a reassignment, a broker that loads a metadata snapshot cannot determine whether
+    /// its replica was moved away or whether the assignment was lost.
     private func mayHaveSetRecordsAside(_ partition: TopicPartition, _ finding: HealthFinding)
         -> Bool
     {

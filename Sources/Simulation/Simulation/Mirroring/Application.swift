@@ -19,8 +19,8 @@ final class Application: @unchecked Sendable {
     /// to this partition.
     static let queue = TopicPartition("queue-repartition", 0)
     static let queueGroup: Identifier = "queue"
-    /// The amount by which the first number increases with each start of the application. The numbers are the values in
-    /// the repartition topic, and are also part of the names of the bank's transfers.
+    /// The application numbers the values in its repartition topic and the names of its bank transfers. Each start of
+    /// the application raises the first of these numbers by this amount.
     static let generationDistance = 100_000
     private static let notesPerBatch = 6
 
@@ -40,8 +40,8 @@ final class Application: @unchecked Sendable {
         bank = BankApplication(in: cluster, pauseMax: 1_500)
         (bank.transferCount, bank.auditsSlowly) = (nextNumber, true)
         bank.hasLongTransfers = true
-        // Each start of the application stops using one of the bank's transactional producers (tellers). No later
-        // record of that producer can then hide the loss of its last transfer.
+        // Each start of the application retires one of the bank's transactional producers (tellers). If the last
+        // transfer of that producer is lost, no later record of the same producer can hide the loss.
         bank.firstTeller = generation
         bank.start()
         host.runtime.loop.post { [self] in
@@ -83,7 +83,8 @@ final class Application: @unchecked Sendable {
             topic: Self.queue.topic, partition: 0, value: SharedBytes(utf8: "\(nextNumber)"))
         nextNumber += 1
         producer.send(record) { [self] result in
-            // Stop after an error. The record may or may not have been written, so the next number is unknown.
+            // Stop producing after an error. The values in the topic must be consecutive numbers, and it is unknown
+            // whether this record was written.
             guard case .success(let written) = result else { return }
             let next = { [self] in after(100...400) { [self] in enqueue(with: producer, admin) } }
             guard cluster.randomInt(0...1) == 0 else { return next() }

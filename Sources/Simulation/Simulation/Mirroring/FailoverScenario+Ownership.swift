@@ -127,8 +127,9 @@ extension FailoverScenario {
         try wait(until: "\(topic) is excluded") { standby.admin.isIdle }
     }
 
-    /// Checks that a failover has reported exactly the topic that only the standby cluster has (`leftoverTopic`). That
-    /// topic can contain parts of transactions.
+    /// Checks the topics that a failover has reported as unprotected by the mirror. The list must contain only
+    /// `unprotectedTopic`, or be empty if there is no such topic. That topic exists only in the standby cluster, and
+    /// can contain parts of transactions.
     func checkReport(ofUnprotected reported: [Identifier]) throws(MirrorViolation) {
         let expected = [unprotectedTopic].compactMap { $0 }
         if let topic = expected.first { timeline.add("the failover must report \(topic)") }

@@ -68,8 +68,9 @@ package final class FailoverScenario {
     private func run() throws(MirrorViolation) {
         try createTopics()
         application = Application(on: writable.cluster, generation: 0)
-        // A cluster with tiered storage is never the destination of a failback, because a failback cannot remove (set
-        // aside) records that have been uploaded.
+        // With tiered storage, run only two rounds, so that the tiered cluster is never the destination of a later
+        // failback. A failback must remove diverged records from the destination's logs, and cannot remove uploaded
+        // records.
         let roundCount = isTiered || isChosen(oneIn: 2) ? 2 : 3
         while round < roundCount {
             try startMirror()
@@ -124,8 +125,8 @@ package final class FailoverScenario {
             failoverChoiceCode: FailoverChoice.exact.rawValue, isConfirmed: true)
     }
 
-    /// Starts the mirror on the standby cluster. After the first failover, this start is a failback. Returns when the
-    /// failover cuts of all topics include the transfers that were acknowledged when the faults ended.
+    /// Starts the mirror on the standby cluster. After the first failover, this start is a failback. Returns once a
+    /// failover would keep all bank transfers that had been acknowledged when the faults ended.
     private func startMirror() throws(MirrorViolation) {
         standby.endFaults()
         let moved = writable.cluster.checker.committedMetadata.clusterMirror(Self.mirrorName)
@@ -136,8 +137,8 @@ package final class FailoverScenario {
         for topic in topics + [Self.lateLedger(of: round)] {
             standby.cluster.checker.stopChecking(topic: topic)
         }
-        // In some runs, let the former source run first, so that it can compact the records that only it has before the
-        // failback begins.
+        // In some runs, let the former source cluster run for a while before the failback begins. That cluster can then
+        // compact the records that the other cluster never received.
         if round > 0, isChosen(oneIn: 2) {
             try waitUntilHealthy([standby])
             try checkFormerSource(wasSwitched: lastMove == .plannedSwitch)
@@ -148,7 +149,8 @@ package final class FailoverScenario {
         creation.properties = [
             .init(name: "bootstrap.servers", value: servers.joined(separator: ","))
         ]
-        // The parentheses make a name a pattern, so the source need not have the topic.
+        // The parentheses turn a topic name into a regular expression. Unlike a plain name, a regular expression need
+        // not match an existing topic in the source cluster.
         let patterns = [leftoverTopic, Self.lateLedger(of: round)].compactMap {
             $0.map { "(\($0))" }
         }
@@ -174,7 +176,7 @@ package final class FailoverScenario {
     private func waitForCut() throws(MirrorViolation) {
         transfers.required.formUnion(application?.bank.acknowledged ?? [])
         let (checker, start) = (standby.cluster.checker, time.wallTime)
-        // The markers of an acknowledged transaction may still be in flight.
+        // Allow another 300 ms, because the markers of an acknowledged transaction may not have been written yet.
         let cutTime = start + .milliseconds(300)
         try wait(until: "a new cut has all topics and groups") {
             let (image, topics) = (checker.committedMetadata, mirroredTopics)
@@ -245,11 +247,12 @@ package final class FailoverScenario {
 
     // MARK: Failover
 
-    /// Waits a few seconds for a failover cut whose end offset lies inside a batch. A failure at a random time would
-    /// rarely test that case.
+    /// Waits a few seconds for a cut whose end offset lies inside a batch. A cut is the set of offsets to which a
+    /// failover truncates the mirrored partitions. A failure at a random time would rarely test that case.
     private func waitForCutInsideBatch() {
-        // Stop the transfers to partition 0 of the ledger, which has the non-transactional batches. A transfer in that
-        // partition would move the failover cut to the end of the transfer's batch.
+        // Stop the transfers to partition 0 of the ledger topic, which has the non-transactional batches. After a
+        // transfer in that partition, a failover would truncate at the end of the transfer's batch instead of inside a
+        // batch.
         application?.bank.accounts.removeAll { $0 == TopicPartition(BankApplication.ledger, 0) }
         let deadline = time.now + .seconds(8)
         while time.now < deadline, !time.isHalted {
@@ -268,8 +271,8 @@ package final class FailoverScenario {
         if move != .plannedSwitch, isChosen(oneIn: 2) { waitForCutInsideBatch() }
         timeline.add("the application moves by \(move)")
         if move == .isolation {
-            // In some runs, create a topic that the mirror never sees. That topic gets parts of transactions, and the
-            // later failback finds the topic in only one cluster.
+            // In some runs, create a topic that the mirror never copies. Some transactions then have a part of their
+            // records in that topic, and at the later failback the topic exists in only one cluster.
             if isChosen(oneIn: 2) { createLateLedger() }
             forEachLink { standby.cluster.network.cut(from: $0, to: $1) }
             advance(.milliseconds(time.randomInt(200...1_500)))
@@ -316,8 +319,8 @@ package final class FailoverScenario {
         (lastMove, leftoverTopic) = (move, isLeftOver ? late : nil)
     }
 
-    /// Checks the cluster that has become writable, once with each replica as the leader, and returns the cluster's
-    /// records and group offsets.
+    /// Reads the cluster that has become writable and checks its contents. The read is repeated with each replica as
+    /// the leader. Returns the cluster's records and group offsets.
     private func verify() throws(MirrorViolation) -> SiteContents {
         try waitUntilHealthy([standby])
         let (cluster, partitions) = (standby.cluster, mirroredPartitions)

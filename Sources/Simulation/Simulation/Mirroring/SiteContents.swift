@@ -58,7 +58,8 @@ struct SiteContents {
         try checkQueue()
     }
 
-    /// Checks that the compacted topic has exactly the last transfer of each of the bank's producers.
+    /// Checks that the compacted topic `lastTransfers` has the latest bank transfer of each producer as the value of
+    /// that producer's key.
     private func checkLastTransfers(among transfers: [String]) throws(MirrorViolation) {
         var (expected, found): ([String: String], [String: String]) = ([:], [:])
         for name in transfers.sorted(by: { ($0.count, $0) < ($1.count, $1) }) {
@@ -90,7 +91,7 @@ struct SiteContents {
         }
     }
 
-    /// Checks that the repartition topic has every record from its group's committed offset on.
+    /// Checks that the repartition topic still has all records at and after the committed offset of its consumer group.
     private func checkQueue() throws(MirrorViolation) {
         let offset = groupOffsets[Application.queue] ?? .none
         let pending = (logs[Application.queue] ?? []).filter { $0.offset >= offset }
@@ -98,7 +99,8 @@ struct SiteContents {
         let isConsecutive = zip(numbers, numbers.dropFirst()).allSatisfy {
             $0 + 1 == $1 || $1.isMultiple(of: Application.generationDistance)
         }
-        // A failover may have appended one marker at the committed offset.
+        // The first record may be one offset after the group's committed offset, because a failover may have appended
+        // an abort marker at the committed offset.
         guard (0...1).contains((pending.first?.offset ?? queueEnd) - offset), isConsecutive else {
             throw MirrorViolation(
                 "unprocessedRecordsRemain",

@@ -87,8 +87,8 @@ final class AdminWorkload {
 
     private func drawGuarded() -> Workload { guarded[cluster.randomInt(0...guarded.count - 1)] }
 
-    /// Makes a replica lag while `min.insync.replicas` is raised. The leader's metadata is delayed, so it learns of the
-    /// ISR shrink before the new minimum (docs/design/replication.md).
+    /// Makes a replica lag while `min.insync.replicas` is raised. The leader's metadata updates are delayed, so the
+    /// leader sees the ISR shrink before it sees the new `min.insync.replicas` (docs/design/replication.md).
     private func raiseMinISRWhileReplicaLags() {
         let workload = drawGuarded()
         let topic = workload.topic

@@ -27,18 +27,22 @@ enum Fault: String, CaseIterable, Sendable {
 
     // Disks.
     case diskStall, slowDisk, fullDisk, failedSync, ignoredSync, diskReplacement, directoryFailure
-    /// The disk threads of a node start their work late, so that event loops act between the steps of a flush.
+    /// The disk threads of a node start their work late, so that the node's event loops can run between the steps of a
+    /// flush.
     case delayedDiskThreads
     /// A bit of a segment flips, or a segment is deleted or shortened.
     case segmentDamage
     /// A bit flips in the base offset or the leader epoch of a batch. The batch's checksum covers neither field.
     case batchHeaderDamage
-    /// The manifests of some logs have a flipped bit or are shortened while their broker is down, or all brokers lose
-    /// their manifests.
+    /// While a broker is down, the manifest files of some of its logs get a flipped bit or are shortened.
+    /// Alternatively, all brokers lose their manifest files. A log's manifest describes the data that the log has
+    /// synced.
     case manifestDamage
-    /// A bit of a journal flips, or the journal is shortened, while the broker is down. The segments have all records.
+    /// While a broker is down, a bit of its journal flips, or the journal is shortened. No record is lost, because the
+    /// journal's batches are first written to the segments.
     case journalDamage
-    /// A journal is damaged after `kill -9`, while it has the broker's only copy of the tails.
+    /// A broker's journal is damaged after `kill -9`. The journal had the broker's only copy of the batches that the
+    /// logs kept in memory (their tails), so the broker loses these batches.
     case tailLoss
     /// The newest segments of a log are removed or shortened while the broker is down.
     case logEndLoss

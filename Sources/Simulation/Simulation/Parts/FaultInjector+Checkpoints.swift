@@ -68,8 +68,8 @@ extension FaultInjector {
     }
 
     private func hang(_ node: SimulatedNode, for length: Duration, _ random: inout PRNG) {
-        // Each log directory has four threads: for fsyncs and checkpoints, for slow work, for the journal, and for the
-        // writes of tails.
+        // Each log directory has four threads: one for fsyncs and checkpoints, one for slow work, one for the journal,
+        // and one that writes the logs' in-memory batches to their segments.
         let thread = 4 * random.nextInt(node.directories.count) + [1, 1, 3, 4][random.nextInt(4)]
         markForRestart(node)
         node.disk.hang(thread: thread, for: length)

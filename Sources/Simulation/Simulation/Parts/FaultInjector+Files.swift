@@ -5,12 +5,12 @@ internal import SimulatedIO
 
 /// The faults that damage a file of a broker while that broker is down, so that log recovery must find the damage.
 extension FaultInjector {
-    /// The number of bytes at the start of a file in which a bit may flip. The limit exists because the unused end of a
-    /// journal contains only zeros.
+    /// Damage is injected only within this number of bytes from the start of a file. Damage at a later position would
+    /// often hit the unused end of a journal, which contains only zeros.
     private static let damageableBytesMax = 128 << 10
 
-    /// Damages a manifest, a journal or the end of a log while its broker is down. Returns whether the fault has taken
-    /// effect, or nil if `fault` is of another kind.
+    /// Damages a log's manifest file, a journal or the end of a log while the broker is down. Returns whether the fault
+    /// has taken effect, or nil if `fault` is not one of these file faults.
     func injectIntoFile(_ fault: Fault) -> Bool? {
         guard [.manifestDamage, .journalDamage, .logEndLoss, .tailLoss].contains(fault) else {
             return nil
@@ -24,19 +24,22 @@ extension FaultInjector {
             fault == .journalDamage
             ? node.directories.map { "\($0)/\(JournalFile.name)" } : manifestPaths(on: node)
         let existing = candidates.filter { node.disk.bytes(of: $0)?.isEmpty == false }
-        // A full disk has no space for the journal's entries.
+        // Do not damage a journal on a full disk. The journal's batches must first be written to the segments, and a
+        // full disk has no space for them.
         guard !existing.isEmpty, fault != .journalDamage || !node.disk.isFull else { return false }
         let paths = cluster.shuffled(existing).prefix(cluster.randomInt(1...existing.count))
         restart(node) {
-            // The journal is the only local copy of the tails. `tailLoss` covers the loss of that copy.
+            // Write the journal's batches to the segments first, because the journal is the only local copy of the
+            // batches that were still in memory. The separate fault `tailLoss` tests the loss of that copy.
             if fault == .journalDamage { node.restoreSegmentsFromJournals() }
             for path in paths { damage(path, on: node) }
         }
         return true
     }
 
-    /// Empties the manifests on all serving brokers, which has the effect of a script that removes all `*.deleted`
-    /// files. No replica can then learn its log start offset from a replica with an intact manifest.
+    /// Empties the logs' manifest files on all serving brokers. A script that removes all `*.deleted` files has the
+    /// same effect, because the name of a manifest file has that suffix. No replica can then learn its log start offset
+    /// from a replica with an intact manifest.
     private func emptyAllManifests() -> Bool {
         for node in cluster.brokers where node.isServing {
             restart(node) { for path in manifestPaths(on: node) { shorten(path, to: 0, on: node) } }
@@ -44,7 +47,8 @@ extension FaultInjector {
         return true
     }
 
-    /// Flips a bit of a file, or shortens the file. A journal may also be removed.
+    /// Flips a bit of a file, or shortens the file. If the file is a journal, this method sometimes removes the file
+    /// instead.
     private func damage(_ path: String, on node: SimulatedNode) {
         if path.hasSuffix(JournalFile.name), cluster.isChosen(oneIn: 3) {
             cluster.timeline.add("disk of node \(node.id.rawValue) loses \(path)")
@@ -62,8 +66,8 @@ extension FaultInjector {
         node.disk.flipBit(cluster.randomInt(0...7), ofByte: position, in: path)
     }
 
-    /// Returns the paths of the log manifests on `node` that may be damaged. A manifest is the only durable record of a
-    /// DeleteRecords request, so the partitions that receive such requests are excluded.
+    /// Returns the paths of the logs' manifest files on `node` that fault injection may damage. Partitions that receive
+    /// DeleteRecords requests are excluded, because only the manifest stores the effect of such a request durably.
     private func manifestPaths(on node: SimulatedNode) -> [String] {
         let partitions = allPartitions.filter {
             [.zero, Offset(.max)].contains(cluster.checker.requestedStart(of: $0))
@@ -94,7 +98,8 @@ extension FaultInjector {
         return true
     }
 
-    /// Kills a broker and damages its journals, so that the broker loses the acknowledged records of its tails.
+    /// Kills a broker and damages its journals. The broker then loses the acknowledged records that were only in memory
+    /// and in the journals (the logs' tails).
     private func loseTails(on node: SimulatedNode) -> Bool {
         let paths = node.directories.map { "\($0)/\(JournalFile.name)" }
             .filter { node.disk.bytes(of: $0)?.isEmpty == false }
@@ -115,8 +120,9 @@ extension FaultInjector {
         node.disk.resize(path, to: size)
     }
 
-    /// Kills a broker, lets the kernel write its page cache to the disk, calls `damage`, and starts the broker again.
-    /// The segments and the journal then have every acknowledged record, so a damaged manifest must not lose any record.
+    /// Kills a broker, lets the kernel write the page cache to the disk, calls `damage`, and starts the broker again.
+    /// When `damage` runs, the segments and the journal have every acknowledged record. Damage to a log's manifest file
+    /// must therefore not cause the loss of any record.
     private func restart(_ node: SimulatedNode, after damage: () -> Void) {
         node.kill()
         node.disk.writeBack()

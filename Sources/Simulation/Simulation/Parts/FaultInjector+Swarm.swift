@@ -52,8 +52,9 @@ extension FaultInjector: SwarmPart {
         }
     }
 
-    /// Damages several batches of one broker. The first damage of a run affects a leader, because consumers and
-    /// followers read from the leader. Returns false if the broker has no batch that may be damaged.
+    /// Damages several batches of one broker. The first call in a run chooses a partition leader, because consumers and
+    /// followers read from the leader. Later calls damage the same broker. Returns false if the broker has no batch
+    /// that may be damaged.
     private func damageSegments(inHeaders: Bool) -> Bool {
         let leader = cluster.checker.leadership(of: cluster.pick(durablePartitions))?.node
         guard let id = bitFlipNode ?? leader else { return false }

@@ -16,7 +16,8 @@ internal import SimulatedIO
 final class FaultInjector {
     let cluster: SimulatedCluster
     var faultCount = 0
-    /// The node whose disk was replaced or has lost the end of a log. No other node may lose records.
+    /// The node whose disk was replaced, or that has lost the end of a log. Once this value is set, fault injection
+    /// must not destroy records on any other node.
     var replaced: BrokerID?
     private var nodesIgnoringFsync: Set<BrokerID> = []
     /// Nodes whose disks were full, failed or stalled. They need a restart to bring offline directories back.
@@ -51,7 +52,7 @@ final class FaultInjector {
     var stormUntil = Instant.zero
     /// The earliest time at which the next fault may be injected into an ISR expansion.
     var nextISRFaultTime = Instant.zero
-    /// True while fault injection has ended or is suspended.
+    /// True if no faults may be injected, because the fault injection has ended or is suspended.
     private(set) var isOver = false
 
     /// - Parameters:
@@ -168,8 +169,8 @@ final class FaultInjector {
     @discardableResult
     func injectDiskFault(_ fault: Fault, of node: SimulatedNode) -> Bool {
         if fault == .ignoredSync {
-            // Skip a stopped node. It may have records that are only in its journal, and the checker ignores the
-            // journal of a disk that ignores fsync.
+            // Do not make the disk of a stopped node ignore fsync. The node may have records that are only in its
+            // journal, and the checker ignores the journal of a disk that ignores fsync.
             guard replaced == nil, node.isRunning else { return false }
             nodesIgnoringFsync.insert(node.id)
             // Cancel any scheduled power loss, which could otherwise trigger after the disk starts ignoring fsync.
@@ -190,7 +191,7 @@ final class FaultInjector {
         return true
     }
 
-    /// Lets the node's disk threads start their turns late, until the faults are healed.
+    /// Makes the node's disk threads sometimes start their work late, until the faults are healed.
     func delayDiskThreads(of node: SimulatedNode) {
         let delay = Duration.milliseconds(cluster.pick([5, 30, 150]))
         node.disk.threadDelayMax = delay
@@ -239,8 +240,8 @@ final class FaultInjector {
         node.replaceDisk()
     }
 
-    /// Flips one bit in a batch that all other replicas have, or occasionally removes the batch with its segment.
-    /// Returns false if the node has no such batch.
+    /// Flips one bit in one of the node's batches, or occasionally removes the batch together with its segment. The
+    /// method chooses only a batch that all other replicas have, and returns false if the node has no such batch.
     @discardableResult
     func flipBit(on node: SimulatedNode, inHeader: Bool = false) -> Bool {
         guard node.role.isBroker, replaced == nil, bitFlipNode == nil || bitFlipNode == node.id
@@ -249,9 +250,11 @@ final class FaultInjector {
             cluster.randomInt(0...corruptiblePartitions.count - 1)]
         var batches = cluster.checker.repairableBatches(topicPartition, on: node.id)
         if inHeader {
-            // If the flip moved a batch above the committed end, the checker would treat it as a newly committed batch.
+            // Avoid the batches near the end of the committed records. If the flip raised a batch's base offset above
+            // that end, the checker would treat the batch as newly committed.
             let end = cluster.checker.committedEnd(of: topicPartition)
-            // The checker stops parsing a segment at a wrong base offset, so the rest of the segment must be committed.
+            // Also avoid the segment that contains the end of the committed records. The checker stops parsing a
+            // segment at a wrong base offset, so all later batches of that segment must already be committed.
             let lastPath = node.paths(of: topicPartition, endingIn: ".log").last { path in
                 let name = path.split(separator: "/").last.flatMap { SegmentFileName(String($0)) }
                 return name?.offset ?? .zero <= end
@@ -267,7 +270,8 @@ final class FaultInjector {
             : cluster.randomInt(Self.firstCorruptibleByte...batch.bytes.count - 1)
         bitFlipNode = node.id
         cluster.checker.recordCorruption(of: topicPartition, on: node.id)
-        // The durable manifest might not list the newest sealed segment yet, so only older segments are removed.
+        // Remove a segment only if at least two later segments exist. Recovery uses the log's manifest file to detect
+        // the loss, and the manifest on disk might not list the newest closed segment yet.
         let later = batches.filter { $0.offsets.lowerBound > batch.offsets.lowerBound }
         if byte % 4 == 0, Set(later.map(\.path)).subtracting([batch.path]).count >= 2 {
             loseSegment(of: batch, from: byte % 8 == 0 ? nil : byte, on: node)
@@ -396,7 +400,7 @@ final class FaultInjector {
         healAllFaults()
     }
 
-    /// Continues the fault injection after `end`.
+    /// Resumes the fault injection after the method `end` has stopped it.
     func resume() { isOver = false }
 
     /// Heals all faults and restarts stopped nodes. Lost data stays lost.

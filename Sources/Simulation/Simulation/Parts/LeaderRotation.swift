@@ -35,7 +35,7 @@ struct LeaderRotation {
         }
     }
 
-    /// Makes the last broker of each list the leader of its partition.
+    /// Elects a new leader for each partition in `orders`. The new leader is the last broker in the partition's list.
     private func elect(_ orders: [(TopicPartition, [BrokerID])], with admin: SimulatedAdmin) -> Bool
     {
         for (partition, order) in orders { admin.assign(order.reversed(), to: partition) }

@@ -42,7 +42,8 @@ final class OperatorMistakes: SwarmPart {
         let snapshot = takeSnapshot(of: restored)
         cluster.wait(200...1_500)
         if cluster.isChosen(oneIn: 3) {
-            // A restart changes leader epochs. Restarting `restored` also makes the snapshot's broker epoch outdated.
+            // Restart a random broker, so that the leader epochs change after the disk snapshot. If that broker is
+            // `restored`, the broker epoch in the disk snapshot becomes outdated too.
             restart(cluster.pick(brokers))
             awaitRecovery()
             cluster.wait(200...600)

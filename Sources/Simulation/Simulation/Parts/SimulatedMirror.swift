@@ -10,7 +10,7 @@ struct SimulatedMirror {
 
     /// The topics of the source. The source must not delete their records or tombstones.
     private let originals: [Workload]
-    /// The same topics in the destination.
+    /// The destination cluster's copies of the topics in `originals`.
     let copies: [Workload]
     private let source: SimulatedCluster
     private let destination: SimulatedCluster
@@ -58,8 +58,8 @@ struct SimulatedMirror {
         wait(until: "the mirror has its topics") { admin.isIdle && topics.count == copies.count }
     }
 
-    /// Waits until the mirror's consistent failover offsets (the cut) include all records, fails over, and checks that
-    /// both clusters then serve the same records. The source must be idle.
+    /// Waits until a failover of the mirror would keep all records of the source. Then fails over, and checks that both
+    /// clusters serve the same records. The source must be idle.
     func verify() {
         guard wait(until: "a cut has all records", { topics.allSatisfy(isCutComplete) }) else {
             return

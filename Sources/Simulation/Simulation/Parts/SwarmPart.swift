@@ -7,8 +7,8 @@ internal import SimulatedIO
 /// The run calls the methods in the order of their declaration. Every method has a default implementation that does
 /// nothing.
 protocol SwarmPart: AnyObject {
-    /// The topics that the run creates before `start`. The run may reassign their partitions, and checks that consumers
-    /// receive the same records from every leader.
+    /// The topics that the simulation run creates before it calls `start`. The run may reassign the partitions of these
+    /// topics. It also checks that consumers receive the same records whichever replica is the leader.
     var workloads: [Workload] { get }
     /// The topics that a cluster mirror creates during `start`. Apart from their creation, the simulation treats these
     /// topics like those in `workloads`.

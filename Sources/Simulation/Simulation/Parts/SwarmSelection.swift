@@ -13,8 +13,9 @@ struct SwarmSelection: Equatable, Sendable {
         var optionalFeatures: [Feature] = []
         var faults: [Fault] = []
         var optionalFaults: [Fault] = []
-        /// The mutually exclusive optional faults. A seed of this preset chooses at most one of them, so that the
-        /// preset's regression seeds still reproduce the same runs. The default simulation can combine these faults.
+        /// The optional faults that exclude each other in this preset. A seed chooses at most one of these faults, so
+        /// that the preset's regression seeds still reproduce the runs that originally failed. The default simulation
+        /// can combine these faults.
         var alternativeFaults: Set<Fault> = []
 
         static let all = Preset(optionalFeatures: Feature.allCases, optionalFaults: Fault.allCases)

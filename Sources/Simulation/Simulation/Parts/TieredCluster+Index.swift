@@ -67,8 +67,8 @@ extension TieredCluster {
             }
             append(changes, of: partition.topic, key, using: admin)
         }
-        // Wait for the leader's new uploads. A follower that has deleted more local segments than its leader needs
-        // them.
+        // Wait until the leader has uploaded its local segments again. A follower needs these uploads if it has deleted
+        // more local segments than the leader has.
         cluster.wait(2_000...3_000)
     }
 
@@ -113,7 +113,8 @@ extension TieredCluster {
             storage.readMetadata(of: segment) { results.segments[index] = $0 }
         }
         time.advance(.seconds(1))
-        // An interrupted deletion leaves an incomplete segment. The repair omits such a segment too.
+        // Omit the incomplete segments that an interrupted deletion has left in the bucket. `martlet tiered-storage
+        // repair` omits such segments too.
         return listed.enumerated().compactMap { index, segment in
             guard case .success(let metadata)? = results.segments[index] else { return nil }
             return (segment, metadata)

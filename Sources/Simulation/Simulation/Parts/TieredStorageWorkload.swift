@@ -24,8 +24,8 @@ final class TieredStorageWorkload: SwarmPart {
     private var readers: [Identifier: SimulatedConsumer] = [:]
     /// The objects that are currently corrupt, with their original contents.
     var damagedObjects: [(key: String, content: SharedBytes)] = []
-    /// The transactional records that a consumer has read from the cluster that was recreated from the bucket, or nil
-    /// if no such cluster has been created yet.
+    /// The transactional records that a consumer has read from a second cluster, which was recreated from the bucket.
+    /// The value is nil until that cluster has been created.
     var attachedPayments: Set<String>?
 
     init(on cluster: SimulatedCluster, _ selection: SwarmSelection) {
@@ -79,10 +79,12 @@ final class TieredStorageWorkload: SwarmPart {
         store[Self.ownerKey] = nil
     }
 
-    /// Sends DeleteRecords for the offsets that retention has already removed, which is the operator's remedy.
+    /// Sends DeleteRecords for the offsets that retention has already removed. An operator does the same to repair a
+    /// replica that has stopped uploading.
     ///
-    /// A replica that has lost its manifest can restart with an outdated log start offset. If retention has removed
-    /// segments that were never uploaded, the replica expects those segments in the bucket, and stops uploading.
+    /// A replica that has lost its log's manifest file can restart with an outdated log start offset. If retention has
+    /// removed segments that were never uploaded, the replica expects to find these segments in the bucket, and stops
+    /// uploading because they are missing.
     func deleteExpiredRecords() {
         let partition = events.partitions[0]
         let start = invariants.remoteOffsets(of: partition).lowerBound
@@ -204,7 +206,8 @@ final class TieredStorageWorkload: SwarmPart {
         guard cluster.waitUntil("a config has changed", { orders.admin.isIdle }) else { return }
         for workload in workloads { invariants.release(workload.topic) }
         if let leader = cluster.checker.leadership(of: orders.partitions[0]) {
-            // After the disk of a controller was replaced, the quorum needs both other controllers.
+            // Do not kill the leader if it is also a controller and the run replaces disks. After the disk of one
+            // controller was replaced, the quorum needs both other controllers.
             let node = cluster[Int(leader.node.rawValue)]
             if !node.role.isController || !selection.has(.diskReplacement) { node.kill() }
         }

@@ -43,7 +43,8 @@ final class TransactionWorkload: SwarmPart {
 
     func start() {
         producers = (0..<producerCount).map(startProducer)
-        // A consumer that falls behind by more than `delete.retention.ms` can miss the markers of a compacted log.
+        // Do not read a compacted topic while the faults are being injected. A consumer that falls behind by more than
+        // `delete.retention.ms` can miss the transaction markers of a compacted log.
         if !workload.isCompacted { startReading() }
     }
 

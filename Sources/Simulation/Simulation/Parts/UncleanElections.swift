@@ -26,7 +26,7 @@ final class UncleanElections: SwarmPart {
         let hasOtherTopics = selection.has(.compaction) || selection.has(.retention)
         guard !selection.has(.tiering) || hasOtherTopics || !mirrored.isEmpty else { return nil }
         var settings = [("internal.segment.bytes", "1024")]
-        // Only a compacted log is rebuilt, so most runs compact the topic.
+        // Most runs compact the topic, because a follower has to rebuild its log only if it has missed a compaction.
         if selection.has(.compaction) || cluster.isChosen(oneIn: 2) {
             settings = RecordWorkloads.compaction()
         } else if selection.has(.retention) {
@@ -34,7 +34,7 @@ final class UncleanElections: SwarmPart {
             cluster.checker.setRetentionBytes(Self.retentionBytes, of: "sessions")
         }
         (self.cluster, self.selection, self.mirrored) = (cluster, selection, mirrored)
-        // The leader must be able to commit records that both followers lack.
+        // Set `min.insync.replicas` to 1, so that the leader can commit records that both followers lack.
         workload = Workload(
             on: cluster, topic: "sessions", partitionCount: 1,
             settings: settings + [("min.insync.replicas", "1")], isVolatile: true, keyCount: 7)
@@ -49,7 +49,8 @@ final class UncleanElections: SwarmPart {
         let followers = cluster.shuffled(Array(replicas.dropLast()))
         let (stale, other) = (followers[0], followers[1])
         if workload.isCompacted, cluster.isChosen(oneIn: 3) {
-            // Throttle the rebuild of the follower's log, so that the rebuild is still incomplete at the election.
+            // A follower that has missed a compaction must rebuild its log. Throttle that rebuild, so that it is still
+            // incomplete at the election.
             workload.admin.configureCluster(Self.throttle, "100")
             leaveBehind([stale])
             stale.start()
@@ -61,7 +62,8 @@ final class UncleanElections: SwarmPart {
         }
         for broker in cluster.brokers where broker !== stale { broker.kill() }
         if selection.permits(.diskReplacement), cluster.isChosen(oneIn: 2) { leader.replaceDisk() }
-        // The followers cannot know whether the leader will return, so they must act as if they had the only copies.
+        // Collect the records that the followers have, all of which must survive the election. The former leader may
+        // never return, so the followers may have the only copies.
         let survivors = checker.newestStoredRecords(of: partition, on: followers.map(\.id))
         let isElected = elect(stale)
         for broker in cluster.brokers where broker !== leader { broker.start() }
@@ -92,7 +94,8 @@ final class UncleanElections: SwarmPart {
         }
     }
 
-    /// Kills followers that have records, one after another, and lets the leader compact or delete later records.
+    /// Kills the followers one after another, each after it has replicated some records. The writes then continue for
+    /// long enough that the leader compacts or deletes records that the followers have missed.
     private func leaveBehind(_ followers: [SimulatedNode]) {
         write {
             for follower in followers {
@@ -114,7 +117,8 @@ final class UncleanElections: SwarmPart {
         }
     }
 
-    /// Elects the only running broker. Returns true if a partition has needed an unclean election.
+    /// Elects `stale`, the only running broker, as the leader of the scenario's partition and of the mirrored
+    /// partitions. Returns true if at least one partition has needed an unclean election.
     private func elect(_ stale: SimulatedNode) -> Bool {
         if cluster.isChosen(oneIn: 2) {
             cluster.wait(0...500)

@@ -17,7 +17,7 @@ final class UndeleteWorkload: SwarmPart {
     /// True if a broker may discard the retained logs of the deleted topic in this run, because a disk can become full.
     private let mayReleaseLogs: Bool
     private var stage = Stage.writing
-    /// The first offset of partition 0, or nil while the result of DeleteRecords is unknown.
+    /// The expected log start offset of partition 0, or nil while the result of the DeleteRecords request is unknown.
     private var firstOffset: Offset?
     private(set) var usedFeatures: [Feature] = []
 

@@ -198,8 +198,8 @@ final class SwarmScenario {
         let topics = parts.flatMap { $0.workloads + $0.mirroredTopics }
         LeaderRotation(cluster: cluster, workloads: topics.filter { !$0.hadOutdatedLeader }).check()
         let durable = topics.filter { !$0.history.isVolatile }
-        // After these faults, brokers may set committed records aside. The health checks report that until an operator
-        // intervenes.
+        // After these faults, brokers may remove committed records from their logs and keep them on disk (set them
+        // aside). The health checks report such records until an operator intervenes.
         let setsRecordsAside = [Fault.uncleanElection, .quorumRecovery].contains(
             where: selection.has)
         oracle.checkRecovery { partition in

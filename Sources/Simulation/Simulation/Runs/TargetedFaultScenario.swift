@@ -102,8 +102,9 @@ public final class TargetedFaultScenario {
 
     // MARK: Sequences
 
-    /// Fails the directory of a replica while the ISR has its minimum size, so that the replica becomes an eligible
-    /// leader. The replica must keep its directory when it leaves the ELR again (docs/design/storage.md).
+    /// Fails the log directory of a replica while the ISR has its minimum size, so that the replica joins the eligible
+    /// leader replicas (ELR). The replica must stay assigned to the failed directory when it leaves the ELR again
+    /// (docs/design/storage.md).
     private func failDirectoryOfEligibleReplica() {
         var replicas = inSync
         let victim = replicas.remove(at: cluster.randomInt(0...2))
@@ -148,10 +149,11 @@ public final class TargetedFaultScenario {
         advance(milliseconds: 500...1_000)
     }
 
-    /// Requests a voter change from the quorum leader while the previous voter set is uncommitted (KIP-853).
+    /// Requests a voter change from the quorum leader while the previous voter change is still uncommitted (KIP-853).
     ///
-    /// The disks of the leader and of the new voter stall, so the voter set cannot be committed. The third voter keeps
-    /// fetching, because the leader removes a voter only while a majority of the remaining voters is active.
+    /// The disks of the leader and of the newly added voter stall, so the previous change cannot be committed. The
+    /// third voter keeps fetching, because the leader accepts the removal of a voter only while a majority of the
+    /// remaining voters is active.
     private func changeVotersConcurrently() {
         guard let leader = cluster.controller else {
             return cluster.checker.report(.clusterRecovers, "the quorum has no leader")
@@ -192,8 +194,8 @@ public final class TargetedFaultScenario {
         waitUntil("the reassignment has completed") { !inSync.contains { $0 === removed } }
     }
 
-    /// Makes the recovery point checkpoint fail while the log grows, and then kills the brokers. Compaction must stay
-    /// below the recovery point in the file (docs/design/storage.md).
+    /// Makes the writes of `recovery-point-offset-checkpoint` fail while the log grows, and then kills the brokers.
+    /// Compaction must stay below the last recovery point that was written to that file (docs/design/storage.md).
     private func compactWhileCheckpointsFail() {
         advance(milliseconds: 1_000...2_000)
         let brokers = inSync
@@ -211,8 +213,9 @@ public final class TargetedFaultScenario {
         }
     }
 
-    /// Flips a bit in the leader's log and reads the batch before the scrubber finds it (docs/design/storage.md). After
-    /// the repair, the same broker leads again, so the final read must get the batch from that broker.
+    /// Flips a bit in a batch of the leader's log, and reads that batch before the log scrubber finds the damage
+    /// (docs/design/storage.md). After the log has been repaired, the same broker becomes the leader again, so the
+    /// run's final read checks that broker's repaired copy of the batch.
     private func readCorruptBatchOfLeader() {
         let (leader, checker) = (inSync[2], cluster.checker)
         advance(milliseconds: 1_500...2_500)

@@ -100,8 +100,9 @@ extension TargetedTieringScenario {
         verifyRecords()
     }
 
-    /// Elects a replica with an empty disk while the last remote segment ends inside an aborted transaction. The next
-    /// commit of the same transactional ID must not commit the aborted record (docs/design/tiered-storage.md).
+    /// Elects a replica with an empty disk. The last remote segment contains a record of an aborted transaction, but
+    /// not the abort marker. The next commit of the same transactional ID must not commit the aborted record
+    /// (docs/design/tiered-storage.md).
     func loseAbortMarker() {
         let recordEnd = abandonTransaction(length: .minutes(10))
         cluster.waitUntil("the transaction has timed out, and its record is only in the bucket") {

@@ -260,7 +260,8 @@ extension TargetedTieringScenario {
         }
         var segments: Set<Substring> = []
         tiered.store.onRead = { name in
-            // The brokers also read the object with the cluster ID, which is not in the folder of a partition.
+            // Count only the reads of segment objects. The brokers also read the object that names the bucket's owning
+            // cluster, and that object is not in the folder of a partition.
             if name.contains("/") { segments.insert(name.prefix { $0 != "." }) }
         }
         defer { tiered.store.onRead = nil }

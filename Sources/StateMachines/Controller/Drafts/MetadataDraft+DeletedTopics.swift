@@ -51,8 +51,9 @@ extension MetadataDraft {
         guard var state = image.mirroredTopic(id)?.state, state.phase != .stopped,
             image.deletedTopic(id) != nil
         else { return removeState(resource) }
-        // The mirror's later cuts (its consistent failover offsets) omit the deleted topic, so store the time of the
-        // current cut with the topic. A planned switchover also finishes without the topic.
+        // The deleted topic is not part of the failover offsets (cuts) that the mirror computes from now on. Store the
+        // time of the current cut in the topic's own state. A planned switchover of the mirror also continues without
+        // the topic.
         if state.isInCut {
             state.cutTimeMs = image.cutTime(ofMirror: state.mirrorName)?.rawValue ?? -1
             state.isInCut = false

@@ -69,7 +69,8 @@ extension NodeHealthData {
         // show which partitions are affected.
         let rejectsAllWrites = directories.allSatisfy { $0.state == .offline || $0.isExhausted }
         let release = uploadedTopic.map { [Remedy.releaseUploadedSegments(of: $0)] } ?? []
-        // Do not suggest a lower retention for uploaded segments, because it would also delete the remote records.
+        // If the broker has segments that are already in tiered storage, do not suggest a lower retention, because a
+        // lower retention would also delete the records in remote storage.
         let deletions: [Remedy] = [.purgeDeletedTopics] + (release.isEmpty ? [.lowerRetention] : [])
         return directories.flatMap { directory -> [HealthFinding] in
             guard directory.state != .offline else {
@@ -85,7 +86,8 @@ extension NodeHealthData {
                     ).about(broker: id)
                 ]
             }
-            // Only a larger disk helps a directory that has no replicas.
+            // A directory without replicas has no partition data to move or delete, so the only remedy is a larger
+            // disk.
             let hasReplicas = isBroker && !directory.isMetadataOnly
             let remedies: [Remedy] =
                 hasReplicas

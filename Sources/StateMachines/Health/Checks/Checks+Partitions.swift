@@ -10,8 +10,8 @@ extension ClusterHealthData {
             /// An eligible leader replica is running. The controller delays the election until it has compared that
             /// replica's log with the logs of the other candidates, which are still unavailable (decision 0138).
             case logComparison
-            /// The partition has a replica besides the unavailable brokers that the election waits for. An unclean
-            /// election could choose that replica.
+            /// The election waits for unavailable brokers, but the partition also has a replica on another broker. An
+            /// unclean leader election could choose that replica.
             case hasOtherReplica
             case hasNoOtherReplica
         }
@@ -83,7 +83,8 @@ extension ClusterHealthData {
             let members = partitions.filter { $0.inSyncReplicas.contains(id) && $0.leader != .none }
             let led = members.filter { $0.leader == id }.map(\.name)
             let followed = members.filter { $0.leader != id }.map(\.name)
-            // Advise waiting only if a controller is active, because only the controller can replace the broker.
+            // Advise waiting only if a controller is active, because only the controller can elect another leader or
+            // remove the broker from the ISR.
             func restore(orWait wait: Remedy) -> [Remedy] {
                 remedies(toRestore: [id]) + (quorum.isLost ? [] : [wait])
             }
@@ -138,7 +139,8 @@ extension ClusterHealthData {
         for partition in partitions
         where partition.leader != .none && partition.inSyncReplicas.count < partition.replicas.count
         {
-            // A running replica that a reassignment is adding is expected to lag.
+            // Do not report a running replica that a reassignment is still adding, because such a replica is expected
+            // to lag.
             let absent = partition.replicas.filter {
                 !partition.inSyncReplicas.contains($0)
                     && !(partition.addingReplicas.contains($0) && serving.contains($0))

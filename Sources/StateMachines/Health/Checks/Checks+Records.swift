@@ -1,6 +1,7 @@
 internal import Model
 
-/// The checks for records that are lost, missing or corrupt, or that a node has set aside.
+/// The checks for records that are lost, missing or corrupt, or that a node has moved out of a log instead of deleting
+/// them (set aside).
 extension ClusterHealthData {
     var recordFindings: [HealthFinding] {
         let nodes = observedNodes

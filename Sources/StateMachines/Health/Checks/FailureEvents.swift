@@ -12,8 +12,8 @@ package enum FailureEvents {
         case request
         case task
         case configuration
-        /// The event needs no counting, because the given health check already reports the underlying condition for as
-        /// long as the condition lasts.
+        /// The event is not counted as a failure, because the given health check already reports the condition that
+        /// caused the event, for as long as that condition lasts.
         case check(HealthCheck)
         /// The node's process ends after the event.
         case exit

@@ -58,9 +58,10 @@ package struct HealthReport: Sendable {
 
 /// The number of further failures of its in-sync replicas that a partition survives.
 package struct FailureTolerance: Hashable, Sendable {
-    /// The number of further failures after which the partition still accepts writes with `acks=all`.
+    /// The number of additional in-sync replicas that can fail while the partition still accepts writes with
+    /// `acks=all`.
     package let writes: Int
-    /// The number of further failures after which a running replica still has all committed records.
+    /// The number of additional in-sync replicas that can fail while a running replica still has all committed records.
     package let records: Int
 
     /// Returns the minimum of this tolerance and `other`, computed separately for `writes` and `records`.

@@ -1,12 +1,13 @@
 package import Model
 
 /// The state of a quorum recovery that an operator has not confirmed yet (docs/design/quorum.md). The state lists the
-/// brokers that wait for the confirmation, and the set-aside records that the operator must review first.
+/// brokers that wait for the confirmation. It also lists the committed records that these brokers have moved out of
+/// their logs, which the operator must review before confirming.
 package struct RecoveryConfirmation: Sendable {
-    /// The brokers that have reported that they delete no records until the quorum recovery is confirmed.
+    /// The brokers that have suspended all deletion of records until the operator confirms the quorum recovery.
     package private(set) var examined: Set<BrokerID> = []
-    /// Descriptions of the committed records that these brokers have moved out of their logs (set aside) and no longer
-    /// serve. The list also has an entry for each broker that has not finished listing such records.
+    /// Descriptions of the committed records that the brokers in `examined` have moved out of their logs (set aside)
+    /// and no longer serve. The list also has an entry for each broker that has not finished listing such records.
     package private(set) var unservedRecords: [String] = []
 
     package init(_ nodes: [NodeHealthData]) {
@@ -26,7 +27,8 @@ package struct RecoveryConfirmation: Sendable {
         }
     }
 
-    /// The finding that the quorum recovery is not confirmed, or nil if no broker waits for a confirmation.
+    /// The warning that the operator has not yet confirmed a recovery of the metadata quorum, or nil if no broker waits
+    /// for that confirmation.
     var finding: HealthFinding? {
         guard !examined.isEmpty else { return nil }
         let unserved = "; set aside and not served: " + unservedRecords.joined(separator: "; ")

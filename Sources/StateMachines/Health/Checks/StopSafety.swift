@@ -114,8 +114,8 @@ package struct StopSafety: Sendable {
         if let failure = cluster.topicsFailure { return [Self.unknown("the topics", failure)] }
         guard !stoppedLostNodes.contains(node) else { return [] }
         let hosted = cluster.partitions.filter { $0.replicas.contains(node) }
-        // Consider only the partitions in which the node is in sync, because any other replica does not contribute to
-        // availability. A failed node can therefore always be stopped, for example for a rollback.
+        // Consider only the partitions whose ISR contains the node, because an out-of-sync replica does not contribute
+        // to availability. A failed node that has left every ISR can therefore be stopped, for example for a rollback.
         let served = hosted.filter { $0.inSyncReplicas.contains(node) }
         let known = served.filter { $0.minInSync != nil }
         let tooFewReplicas = known.filter {

@@ -24,8 +24,8 @@ public struct HealthFinding: Hashable, Sendable {
     public let evidence: String
     /// The alternative actions that resolve the problem. The actions that keep all data come first.
     package let remedies: [Remedy]
-    /// The broker that the finding is about, or nil if the finding is not about one broker. Any replica on that broker
-    /// may be affected.
+    /// The broker that the finding is about, or nil if the finding is not about a single broker. If the value is set,
+    /// the problem may affect any replica on that broker.
     public private(set) var broker: BrokerID?
     /// The affected partitions, as far as they are known.
     public private(set) var partitions: [TopicPartition] = []
@@ -92,7 +92,8 @@ public struct HealthFinding: Hashable, Sendable {
         self.init(severity, id: check, problem, evidence: evidence, remedies: remedies)
     }
 
-    /// Creates a finding about a planned migration that has a single remedy.
+    /// Creates a finding with a single remedy. The finding is about a planned migration from Apache Kafka or Kafka
+    /// Connect.
     package init(
         _ severity: Severity, _ check: String, _ problem: String, evidence: String, remedy: Remedy
     ) {
@@ -112,8 +113,8 @@ public struct HealthFinding: Hashable, Sendable {
         return finding
     }
 
-    /// Returns a copy of the finding that names the cluster's errors as a possible cause, and whose only remedy is to
-    /// fix these errors first. Use this method only for findings about an application's lack of progress.
+    /// Returns a copy of the finding that names the cluster's errors as a possible cause. The only remedy of the copy
+    /// is to fix these errors first. Use this method only for a finding that an application makes no progress.
     package func attributedToCluster() -> HealthFinding {
         HealthFinding(
             severity, id: check,
@@ -134,9 +135,9 @@ public struct HealthFinding: Hashable, Sendable {
         return finding
     }
 
-    /// Returns a copy of the finding that names only the affected partitions among `examined`, or nil if the finding
-    /// cannot affect any of these partitions. A finding about the whole cluster is kept only if its severity is
-    /// `error`.
+    /// Restricts the finding to the `examined` partitions. Returns a copy that omits all other partitions, or nil if
+    /// the finding cannot affect any examined partition. A finding about the whole cluster is returned only if its
+    /// severity is `error`.
     ///
     /// - Parameter hosts: The brokers that have replicas of the `examined` partitions.
     package func narrowed(to examined: Set<TopicPartition>, on hosts: Set<BrokerID>)

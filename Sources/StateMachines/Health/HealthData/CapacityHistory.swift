@@ -13,7 +13,7 @@ package struct CapacityHistory: Sendable {
     static let samplesMax = 240
     /// The maximum age of the latest measurement. If the measurement is older, the capacity counts as unknown.
     static let ageMax = Duration.minutes(2)
-    /// The longest time until a full file system that is reported. A longer estimate is returned as nil.
+    /// The upper limit for the estimated time until the file system is full. A longer estimate is reported as nil.
     private static let horizon = Duration.hours(24 * 365)
 
     /// The start of each interval, and the maximum free amount during that interval.

@@ -23,8 +23,8 @@ package struct HangingTransactionDetector: Sendable {
 
     package init() {}
 
-    /// Records the oldest open transaction of each partition that one event loop leads. Each event loop calls this
-    /// method once a second.
+    /// Records the first offset of the oldest open transaction in each leader partition that the event loop `index`
+    /// serves. Each event loop calls this method once a second.
     package mutating func record(
         _ starts: [(partition: TopicPartition, offset: Offset)], ofLoop index: Int, at now: Instant
     ) {
@@ -39,7 +39,8 @@ package struct HangingTransactionDetector: Sendable {
 
     /// Returns the hanging transactions, sorted by partition.
     ///
-    /// - Parameter lifetimeMax: The time after which a coordinator has begun to abort any open transaction.
+    /// - Parameter lifetimeMax: The longest time for which a transaction can be open before its coordinator begins to
+    ///   abort the transaction.
     package func hangingTransactions(lifetimeMax: Duration, at now: Instant) -> [HangingTransaction]
     {
         openByLoop.values.flatMap { $0 }.map { partition, open in

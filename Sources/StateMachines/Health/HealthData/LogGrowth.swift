@@ -49,8 +49,9 @@ package struct LogGrowth: Hashable, Sendable {
         retained += other.retained
     }
 
-    /// Returns `capacity`, but without the estimated time until the disk is full if retention will stop the growth
-    /// before that time. Disk usage that grows for other reasons than the logs is assumed to keep growing.
+    /// Corrects the forecast in `capacity` for retention. If retention will stop the growth of the logs before the disk
+    /// is full, the result has no `timeLeft`. Otherwise the result is `capacity` unchanged. Disk usage by files other
+    /// than the logs is assumed to keep growing.
     package func applied(to capacity: Capacity) -> Capacity {
         guard let timeLeft = capacity.timeLeft, timeLeft > .zero, retained < appended else {
             return capacity

@@ -4,7 +4,8 @@ package import TextFormats
 
 /// The state of a cluster mirror, as one broker of the destination cluster reports it (docs/design/health.md).
 ///
-/// Every broker knows the mirror's name and its coordinator from the metadata. Only the coordinator adds the progress.
+/// Every broker reads the mirror's name and its coordinator from the metadata. Only the coordinator's report also
+/// includes the mirror's progress.
 ///
 /// A *cut* is a transactionally consistent set of offsets, to which a failover truncates the mirrored partitions
 /// (decision 0380).
@@ -58,7 +59,7 @@ package struct MirrorHealthData: Hashable, Sendable {
     package var lagTime: Duration? { activeTopics.compactMap(\.lagTime).max() }
 
     /// The age of the mirror's newest cut, which is the consistent set of offsets to which a failover truncates the
-    /// topics. If the topics have different cuts, the oldest of these cuts counts.
+    /// topics. If the newest cut differs between the topics, the value is the greatest of their ages.
     package var cutAge: Duration? { activeTopics.compactMap(\.cutAge).max() }
 }
 
@@ -81,8 +82,9 @@ extension MirrorHealthData.Topic {
         cutAge = topic.cutAgeMs < 0 ? nil : .milliseconds(topic.cutAgeMs)
         // The lag is unknown if the source is unreachable, because its last known end offsets may be outdated.
         lag = isSourceReachable ? topic.partitions.map(\.lag).total : nil
-        // A negative `lagMs` means that the partition is not being copied. Use the age of the mirror's cut (its
-        // consistent failover offsets) instead, because the partition had all records of the source at that time.
+        // A negative `lagMs` means that the partition is not being copied. In that case, use the age of the mirror's
+        // failover offsets (the cut), because the partition had all records of the source when these offsets were
+        // computed.
         lagTime = topic.partitions.compactMap { partition -> Duration? in
             partition.lagMs < 0 ? cutAge : .milliseconds(partition.lagMs)
         }.max()

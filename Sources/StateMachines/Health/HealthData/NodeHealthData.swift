@@ -39,7 +39,8 @@ package struct NodeHealthData: Hashable, Sendable {
         package let broker: BrokerID
         /// The log directory whose disk is slow, or nil if the network link to the broker is slow.
         package let path: String?
-        /// The time that the slow replicas need to acknowledge records. `reference` is the time of the other replicas.
+        /// The time that the replicas behind the slow disk or link need to acknowledge records. For comparison,
+        /// `reference` is the time that the other replicas need.
         package let latency: Duration
         package let reference: Duration
 
@@ -139,7 +140,8 @@ package struct DirectoryHealthData: Hashable, Sendable {
 package struct Capacity: Hashable, Sendable {
     package let total: Int64
     package let free: Int64
-    /// The time until nothing is free at the recent rate of growth, or nil if the usage is not known to grow.
+    /// The estimated time until the resource runs out, if its usage keeps growing at the recent rate. The value is nil
+    /// if the usage is not known to grow.
     package var timeLeft: Duration?
 
     package init(total: Int64, free: Int64, timeLeft: Duration? = nil) {
@@ -184,8 +186,9 @@ package struct FailingService: Hashable, Sendable {
     package let cause: String
 }
 
-/// One line of a node's summary of the records that are set aside, lost, missing or corrupt. Each line covers the
-/// entries that have the same `impact` (docs/design/replication.md).
+/// One line of a node's summary of the records that are lost, missing or corrupt, or that the node has moved out of its
+/// logs instead of deleting them (set aside). Each line covers all such cases (`entries`) that have the same `impact`
+/// (docs/design/replication.md).
 package struct SetAsideSummary: Hashable, Sendable {
     /// The category of the affected records: `committed`, `possibly-committed`, `no-loss`, `lost`, `missing`, `corrupt`
     /// or `unconfirmed`.
@@ -195,7 +198,8 @@ package struct SetAsideSummary: Hashable, Sendable {
     /// The partitions, offsets and reasons of the oldest entries.
     package let examples: String
 
-    /// Parses one line of a node's summary. Returns nil if the line has another format.
+    /// Parses one tab-separated line with the fields `impact`, `entries`, `bytes` and `examples`. Returns nil if the
+    /// line has another format.
     package init?(line: Substring) {
         let parts = line.split(separator: "\t", omittingEmptySubsequences: false)
         guard parts.count >= 4, let entries = Int(parts[1]), entries >= 0,
@@ -206,23 +210,24 @@ package struct SetAsideSummary: Hashable, Sendable {
         )
     }
 
-    /// Parses all lines of a node's summary.
+    /// Parses all lines of a node's summary of the records that it has lost or has moved out of its logs (set aside).
+    /// Malformed lines are skipped.
     package static func all(in text: String) -> [SetAsideSummary] {
         text.split(separator: "\n").compactMap { SetAsideSummary(line: $0) }
     }
 
     var line: String { "\(impact)\t\(entries)\t\(bytes)\t\(examples)" }
 
-    /// The partitions that appear in `examples`. The list can be incomplete, because a node describes only its first
-    /// few entries.
+    /// The partitions that appear in `examples`. The list can be incomplete, because `examples` describes only the
+    /// first few of the `entries` that this summary line covers.
     var partitions: [TopicPartition] {
         examples.split(separator: ",").compactMap { example in
             example.split(separator: " ").first.flatMap { TopicPartition(parsing: String($0)) }
         }
     }
 
-    /// True if this line reports that the broker deletes no records until a quorum recovery is confirmed
-    /// (docs/design/quorum.md). In such a line, `entries` is the number of log directories that the broker has not
-    /// scanned yet.
+    /// True if this summary line reports that the broker has suspended all deletion of records until the operator
+    /// confirms a quorum recovery (docs/design/quorum.md). In such a line, `entries` is the number of log directories
+    /// that the broker has not scanned yet.
     var reportsDeletionHold: Bool { impact == "unconfirmed" }
 }

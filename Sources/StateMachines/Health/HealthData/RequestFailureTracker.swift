@@ -36,8 +36,8 @@ package struct RequestFailureTracker: Sendable {
     private var coordinatorStreak: Streak?
     /// The quota throttle that ends last, among the recorded throttles that last at least `blockingThrottleTime`.
     private var throttle: (end: Instant, failure: FailingService)?
-    /// For each event loop index, the high watermarks of the partitions that the loop leads and that have uncommitted
-    /// records.
+    /// The high watermarks of the leader partitions that have uncommitted records, by the index of the event loop that
+    /// serves these partitions.
     private var uncommitted: [Int: [TopicPartition: Offset]] = [:]
 
     package init() {}
@@ -87,11 +87,11 @@ package struct RequestFailureTracker: Sendable {
         return (failing ?? []) + throttled
     }
 
-    /// Records the high watermarks of the partitions that one event loop leads and that have uncommitted records. Each
-    /// event loop calls this method once a second.
+    /// Records the high watermarks of the leader partitions that have uncommitted records and that the event loop
+    /// `index` serves. Each event loop calls this method once a second.
     ///
     /// A high watermark that has not moved since the previous call counts as a failed write, because producers with
-    /// `acks=all` receive no response meanwhile.
+    /// `acks=all` receive no response until the high watermark moves.
     package mutating func recordUncommitted(
         _ highWatermarks: [(partition: TopicPartition, offset: Offset)], ofLoop index: Int,
         at now: Instant

@@ -49,8 +49,9 @@ package struct SustainedFailureTracker: Sendable {
         var count = 0
         var hosts: Set<String> = []
         var share: RecentShare
-        /// The number of failed requests that are already recorded as failures, but that `recordRequests` has not
-        /// counted yet. `recordRequests` subtracts this number, so that these requests do not also count as successes.
+        /// The number of failed requests that are recorded as failures, but that no call of `recordRequests` has
+        /// included in its total yet. `recordRequests` subtracts this number from its total, so that these requests do
+        /// not also count as successes.
         var uncountedRequests = 0
     }
 
@@ -96,8 +97,8 @@ package struct SustainedFailureTracker: Sendable {
         servedAt[listener] = now
     }
 
-    /// Discards the recorded failures to apply dynamic configs. If a config still fails, the node logs that failure
-    /// again when it applies the changed configs.
+    /// Discards the recorded failures of dynamic configs, because the configs have changed. If the node still cannot
+    /// apply a config, it logs that failure again.
     package mutating func configsChanged() { streaks[.configuration] = nil }
 
     private mutating func addAttempts(
@@ -149,7 +150,7 @@ extension SustainedFailureTracker.Streak {
     /// Returns true if the latest failure is so recent that this series of failures counts as ongoing.
     fileprivate func isCurrent(at now: Instant) -> Bool {
         switch failure.scope {
-        // librdkafka waits for up to 15 s before it connects again.
+        // librdkafka waits for up to 15 s before it reconnects, so the failures of one client can be that far apart.
         case .listener, .api, .partition: now - latest <= .seconds(15)
         case .task: now - latest <= .seconds(30)
         case .configuration: true
@@ -175,7 +176,7 @@ extension SustainedFailureTracker.Streak {
 
 /// The share of failures among the recent attempts. The weight of a count decays with its age.
 private struct RecentShare {
-    /// The time constant of the decay, in milliseconds.
+    /// The time constant, in milliseconds, with which the older counts of failures and successes lose their weight.
     private static let decayMilliseconds = 5_000.0
 
     private var (failures, successes) = (0.0, 0.0)

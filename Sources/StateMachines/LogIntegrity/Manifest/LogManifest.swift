@@ -28,20 +28,22 @@ public struct LogManifest: Hashable, Sendable {
             if Self.areOrdered(spans) { return }
         }
         dropBody()
-        // The dropped body may have described the start of the segment in which the head's first span lies. That span
-        // would now seem to begin at the start of the segment, so mark the span as unverified.
+        // The first span (run of batches) in the manifest's head starts where the previous span ends, and that previous
+        // span may have been in the discarded body. The first span would now wrongly seem to begin at the start of its
+        // segment, so mark the span as unverified.
         if head.recentSpans[0].end.position > 0 { self.head.recentSpans[0].kind = .unverified }
     }
 
     /// The runs of batches that the log must contain according to this manifest, in ascending order.
     public var spans: [LogSpan] { body[head.body.claimed] + head.recentSpans }
 
-    /// The end of the last required run of batches in the manifest's body, or nil if the body has no such run.
+    /// The end of the last span (run of batches) in the manifest's body that the log must still contain, or nil if the
+    /// body has no such span.
     public var bodyEnd: LogPoint? { body[head.body.claimed].last?.end }
 
-    /// Records that the log is synced up to the end of the span `last`. That point may be below the previous synced
-    /// point. If the manifest's head has no space for all new spans, the recorded point lags behind until the body is
-    /// rewritten.
+    /// Records in the manifest that the log is synced up to the end of `last`, which is a span (run of batches). The
+    /// new synced point may be below the previous synced point. If the manifest's head has no space for all new spans,
+    /// the manifest shows an earlier synced point until its body is rewritten.
     ///
     /// - Parameter earlier: Returns the log's spans that end after the given point and before the end of `last`.
     public mutating func claim(upTo last: LogSpan, earlier: (_ after: LogPoint?) -> [LogSpan]) {
@@ -53,7 +55,7 @@ public struct LogManifest: Hashable, Sendable {
         head.unlistedEnd = max(head.unlistedEnd, last.end.offset)
     }
 
-    /// Removes the segments below `segment` from the data that the manifest requires the log to have. Call `claim`
+    /// Updates the manifest so that it no longer requires the segments below the base offset `segment`. Call `claim`
     /// afterwards to update the manifest's head.
     public mutating func withdraw(below segment: Offset) {
         let claimed = head.body.claimed
@@ -61,8 +63,8 @@ public struct LogManifest: Hashable, Sendable {
         head.body.claimed = claimed.lowerBound + count..<claimed.upperBound
     }
 
-    /// Removes spans from the end of the manifest's body, for as long as they satisfy `isRemoved`. Call `claim`
-    /// afterwards to update the manifest's head.
+    /// Removes spans (runs of batches) from the end of the manifest's body, and stops at the first span for which
+    /// `isRemoved` returns false. Call `claim` afterwards to update the manifest's head.
     public mutating func removeBodySpans(where isRemoved: (LogSpan) -> Bool) {
         while let last = body[head.body.claimed].last, isRemoved(last) {
             head.body.claimed = head.body.claimed.dropLast()

@@ -6,7 +6,8 @@ public struct LogPoint: Hashable, Sendable {
     public var segment: Offset
     /// The byte position in the segment file.
     public var position: Int
-    /// The offset after the preceding batch, or the base offset at the start of the segment.
+    /// The offset that follows the last record of the preceding batch. For the point at the start of a segment, the
+    /// value is the segment's base offset.
     public var offset: Offset
 
     public init(segment: Offset, position: Int, offset: Offset) {

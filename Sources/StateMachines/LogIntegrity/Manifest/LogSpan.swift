@@ -26,7 +26,8 @@ public struct LogSpan: Hashable, Sendable {
 
     public var kind: Kind
     public var end: LogPoint
-    /// The sum of the digests of the aborted transactions whose markers are in this span.
+    /// The sum of the hashes of the aborted transactions whose abort markers are in this run of batches. The value is
+    /// used to verify the transaction index, which has no checksum.
     public var abortedDigest: UInt64 = 0
 
     public init(_ kind: Kind, end: LogPoint) {
@@ -101,7 +102,7 @@ public struct SegmentSpans: Hashable, Sendable {
     public var last: LogSpan { all[all.count - 1] }
     public var end: LogPoint { last.end }
 
-    /// The digest of the segment's transaction index.
+    /// The sum of the hashes of all entries that the segment's transaction index should contain.
     public var abortedDigest: UInt64 { all.reduce(0) { $0 &+ $1.abortedDigest } }
 
     /// True if the segment has batches whose offsets and leader epochs this broker has not verified yet.
@@ -168,10 +169,11 @@ public struct SegmentSpans: Hashable, Sendable {
         all.append(LogSpan(kind, end: point))
     }
 
-    /// Truncates the spans at `point`. The caller must then call `setAborted`.
+    /// Truncates the segment's spans (runs of batches) at `point`. The caller must then call `setAborted` to recompute
+    /// the digests of the aborted transactions.
     ///
     /// - Parameter removedDigest: The digest of the removed batches between `point` and the end of the span that
-    ///   contains `point`. If the value is nil and that span has offset gaps, the span becomes unverified.
+    ///   contains `point`. If the value is nil and that span has offset gaps, the span is marked as `unverified`.
     public mutating func truncate(to point: LogPoint, removedDigest: UInt64?) {
         guard let span = span(at: point.position) else { return }
         all.removeSubrange(index(at: point.position)...)
@@ -185,15 +187,16 @@ public struct SegmentSpans: Hashable, Sendable {
         if all.isEmpty { all = [LogSpan(emptyAt: point.segment)] }
     }
 
-    /// Adds an aborted transaction to the digest of the span that contains the transaction's abort marker.
+    /// Adds the hash of an aborted transaction to the `abortedDigest` of the span (run of batches) that contains the
+    /// transaction's abort marker.
     public mutating func addAborted(_ transaction: AbortedTransaction) {
         let index = all.firstIndexAfter { $0.end.offset > transaction.lastOffset }
         guard index < all.count else { return }
         all[index].abortedDigest &+= LogSpan.digest(of: CollectionOfOne(transaction))
     }
 
-    /// Recomputes each span's digest of aborted transactions from the entries of the transaction index. Entries beyond
-    /// the last span are ignored.
+    /// Recomputes the `abortedDigest` of each span (run of batches) from the entries of the segment's transaction
+    /// index. A transaction whose abort marker lies after the last span is ignored.
     public mutating func setAborted(_ transactions: [AbortedTransaction]) {
         for index in all.indices { all[index].abortedDigest = 0 }
         for transaction in transactions { addAborted(transaction) }

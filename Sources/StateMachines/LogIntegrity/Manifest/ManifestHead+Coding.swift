@@ -91,8 +91,8 @@ extension ManifestHead.BodyReference {
         claimed = first..<end
     }
 
-    /// Encodes `spans` as the body of a manifest. Returns the bytes, and a reference that selects all these spans. The
-    /// reference's file position is still zero.
+    /// Encodes `spans` (runs of batches) as the body of a manifest. Returns the bytes and a `BodyReference` that marks
+    /// all these spans as required. The `position` of the reference is still zero.
     public static func encode(_ spans: [LogSpan]) -> (reference: Self, bytes: SharedBytes) {
         var writer = ByteWriter(capacity: spans.count * LogSpan.encodedSize)
         for span in spans { span.encode(to: &writer) }

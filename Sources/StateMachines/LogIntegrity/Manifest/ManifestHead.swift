@@ -11,8 +11,8 @@ public struct ManifestHead: Hashable, Sendable {
         public var position = 0
         public var spanCount = 0
         public var checksum: UInt32 = 0
-        /// The indexes of the body's spans that the log must still contain. The other spans describe deleted or
-        /// truncated batches.
+        /// The indexes of the spans (runs of batches) in the manifest's body that the log must still contain. The other
+        /// spans describe deleted or truncated batches.
         public var claimed = 0..<0
 
         public init() {}
@@ -27,8 +27,8 @@ public struct ManifestHead: Hashable, Sendable {
     public var generation: Int64 = 0 {
         didSet { lastSyncedSegment = .zero }
     }
-    /// The base offset of the last segment that a sync has reached since the log was last truncated. `syncedPoint` can
-    /// lag behind this segment while the manifest's head has no space for all new spans.
+    /// The base offset of the newest segment that has been synced, at least in part, since the log was last truncated.
+    /// `syncedPoint` can be in an earlier segment if the manifest's head has no space to list all newly synced batches.
     public var lastSyncedSegment = Offset.zero
     /// The earliest offset that consumers may read.
     public var startOffset = Offset.zero
@@ -41,8 +41,9 @@ public struct ManifestHead: Hashable, Sendable {
     public var isRecoveryPointStale = false
     /// True if the log may lack tombstones or transaction markers that the leader's compaction had already removed.
     public var needsRebuild = false
-    /// True if a rebuild from the leader has created this log. The log that it has replaced must then be set aside,
-    /// whereas the old log of a move is deleted.
+    /// True if this log was created by a rebuild, which copies the leader's log. The replaced log must then be set
+    /// aside (kept outside the partition) instead of deleted. In contrast, a move between log directories deletes the
+    /// old log.
     public var isRebuilt = false
     /// The end offset of the last appended batch that follows an offset gap, or zero if there is no such batch. The log
     /// stores this value before it writes the batch, so recovery accepts the gap even if the manifest does not list the
@@ -62,8 +63,8 @@ public struct ManifestHead: Hashable, Sendable {
     /// The zero ID means that no journal has been recorded for the log.
     public var journalDirectory = DirectoryID.zero
     public var loss: ReplicaHealth.Loss?
-    /// The offsets of a deleted topic's log that is retained so that the topic can be undeleted, or nil for any other
-    /// log.
+    /// The offsets that the log had when its topic was deleted. The value is set only while the broker retains the log
+    /// so that the topic can be undeleted.
     public var retained: DeletedLogState?
     public var body = BodyReference()
     /// The newest runs of batches, which follow the runs in the manifest's body. The list is never empty.
@@ -75,12 +76,12 @@ public struct ManifestHead: Hashable, Sendable {
         recentSpans = [LogSpan(emptyAt: segment)]
     }
 
-    /// The point up to which the segment files are known to have been synced.
+    /// The point in the log up to which the segment files are known to have been synced.
     public var syncedPoint: LogPoint { recentSpans[recentSpans.count - 1].end }
 
-    /// The point in the log before which a replay of the log directory's journal must skip this log's entries. A
-    /// compaction or a repair may have replaced the earlier segments, so the byte positions in those journal entries
-    /// may no longer be valid.
+    /// The point in the log at which journal replay starts. Replay must skip this log's journal entries before that
+    /// point. A compaction or a repair may have replaced the earlier segments, so the byte positions in the skipped
+    /// entries may no longer be valid.
     public var replayStart: LogPoint {
         syncedPoint.segment < lastSyncedSegment ? LogPoint(startOf: lastSyncedSegment) : syncedPoint
     }

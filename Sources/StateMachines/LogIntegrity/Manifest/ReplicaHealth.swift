@@ -6,11 +6,11 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// The evidence that a log may lack acknowledged records at its end. The manifest stores this evidence until the
     /// replica has caught up with its leader or has become the leader.
     public struct Loss: Hashable, Sendable {
-        /// The offset that the log is known to have reached.
+        /// The highest log end offset that the log is known to have had before the loss.
         public var provenEnd: Offset
-        /// The offset from which the records, or the state that is derived from them, may differ from the leader's log
-        /// although the records are readable. The affected range ends at `provenEnd`. A follower keeps these records
-        /// until it has rebuilt its log.
+        /// The start of an offset range whose records are readable but may differ from the leader's records, or nil if
+        /// the log has no such range. The state that is derived from these records may differ too. The range ends at
+        /// `provenEnd`. A follower keeps these records until it has rebuilt its log.
         public var unreliableOffset: Offset?
         /// True if the journal of the log directory was missing or corrupt. The log may then have lost records beyond
         /// `provenEnd` too.
@@ -107,8 +107,8 @@ public struct ReplicaHealth: Hashable, Sendable {
             .reduce(unreliableEnd ?? .zero, max)
     }
 
-    /// True while the scrubber repairs a range, or still has to try the repair of one of the `damagedRanges`.
-    /// The replica must not rejoin the ISR in the meantime.
+    /// True while the log scrubber is repairing a range of the log, or has not yet tried to repair one of the
+    /// `damagedRanges`. The replica must not rejoin the ISR while the value is true.
     public var isBeingRepaired: Bool {
         corruptRanges.contains { range in
             guard range.isSuspected else { return !range.isUnrepaired }
@@ -119,8 +119,8 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// Returns the first damaged offset range at which a read from `offset` must stop.
     ///
     /// - Parameter isReadCommitted: True for a `read_committed` consumer. Such a read must also stop at the first
-    ///   record of any transaction whose marker may be in a damaged range. An entry of `unconfirmedGaps` hides all
-    ///   earlier records from such a read.
+    ///   record of any transaction whose marker may be in a damaged range. If such a read stops at one of the
+    ///   `unconfirmedGaps`, it cannot return any record before that gap either.
     /// - Parameter stopsAtGaps: True if the read must also stop at the `unconfirmedGaps`, which may be lost segments.
     public func firstUnreadableRange(from offset: Offset, isReadCommitted: Bool, stopsAtGaps: Bool)
         -> CorruptRange?
@@ -152,8 +152,8 @@ public struct DamagedRange: Hashable, Sendable {
     public let cause: Cause
     /// The damaged offsets. The log start offset may lie within them.
     public let offsets: Range<Offset>
-    /// The first offset of the oldest transaction whose marker may be in the range, or else the first damaged offset.
-    /// `read_committed` consumers must stop there.
+    /// The first offset of the oldest transaction whose commit or abort marker may be in the damaged range. Without
+    /// such a transaction, the value is the first damaged offset. `read_committed` consumers must stop at this offset.
     public let firstUndecidedOffset: Offset
 
     public init(_ cause: Cause, offsets: Range<Offset>, firstUndecidedOffset: Offset) {

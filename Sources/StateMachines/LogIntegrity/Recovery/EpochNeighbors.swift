@@ -41,7 +41,8 @@ public struct EpochNeighbors: Sendable {
         guard epoch >= .none else { return corrupt }
         guard let next, next != epoch else { return .plausible }
         if next > epoch {
-            // Without a preceding batch, only the checkpoint can show whether the next batch begins a new epoch.
+            // The next batch has a higher epoch, so either a new epoch begins there or this batch's epoch is corrupt.
+            // Without a preceding batch, only the leader epoch checkpoint can distinguish these cases.
             return previous == nil && checkpointed == next ? corrupt : .plausible
         }
         // Corruption has either raised the leader epoch of this batch, or lowered the leader epoch of the next batch.

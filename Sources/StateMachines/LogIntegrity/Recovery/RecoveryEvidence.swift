@@ -15,8 +15,8 @@ public struct RecoveryEvidence: Sendable {
 
     /// The way in which recovery handles missing or corrupt batches.
     public enum DamagePolicy: Hashable, Sendable {
-        /// Recovery leaves damage in the middle of the log in place for a later repair. It removes corrupt batches at
-        /// the end of the log.
+        /// Recovery leaves damage in the middle of the log in place for a later repair. Recovery removes corrupt
+        /// batches at the end of the log, unless these batches are below the recovery point.
         case keep
         /// Recovery leaves all damage in place, even corrupt batches at the end of the log, because no other replica
         /// can supply these batches.
@@ -39,12 +39,14 @@ public struct RecoveryEvidence: Sendable {
     public var recoveryPoint = Offset.zero
     /// The earliest offset that consumers may read.
     public var startOffset = Offset.zero
-    /// The highest offset that evidence outside the manifest and the checkpoint files proves to have been durable.
+    /// The highest offset that is known to have been durable from a source other than the manifest and the checkpoint
+    /// files.
     public var durableEnd = Offset.zero
     /// The end offset of the acknowledged records that the log may have lost, according to the log directory's journal.
     /// The value is zero if that offset is unknown, and nil if the journal shows no loss.
     public var lostEnd: Offset?
-    /// The log directories whose journals this startup has replayed, or nil if the log is not opened at startup.
+    /// The log directories whose journals the broker has replayed during this startup, or nil if the log is opened
+    /// after the startup.
     public var replayedJournals: Set<DirectoryID>?
     /// True if the log has no valid manifest although this broker once wrote a manifest for the log. The value is false
     /// if Apache Kafka has used the log since then.
@@ -71,8 +73,8 @@ public struct SegmentExamination: Hashable, Sendable {
     public let isTrusted: Bool
     /// The offset from which a scan must read the batches.
     public let scanStart: Offset
-    /// The offset up to which offset gaps are valid in the part of the segment that the manifest does not list. A batch
-    /// in that part may follow a gap only if the batch ends at or below this offset.
+    /// The limit for offset gaps in the part of the segment that the manifest does not list. In that part, a gap before
+    /// a batch is valid only if the batch ends at or below this offset.
     public let gapEnd: Offset
     /// The offset below which a completed sync has covered the batches. Later batches may be only in the page cache.
     public let provenEnd: Offset
@@ -91,7 +93,8 @@ public struct SegmentScan: Hashable, Sendable {
         case corrupt
     }
 
-    /// The point after the segment's last valid batch. Corrupt ranges between valid batches lie before this point.
+    /// The end of the segment's last valid batch. The segment can have corrupt ranges before this point, between valid
+    /// batches.
     public var end: LogPoint
     /// The corrupt ranges whose offsets are known, in ascending order.
     public var damage: [SegmentDamage]
@@ -109,7 +112,8 @@ public struct SegmentScan: Hashable, Sendable {
 public struct SegmentDamage: Hashable, Sendable {
     public let start: LogPoint
     public let end: LogPoint
-    /// The first offset of the oldest transaction that is open at `start`, or else the offset of `start`.
+    /// The first offset of the oldest transaction that is still open where the corrupt range starts. If no transaction
+    /// is open there, the value is the first offset of the corrupt range.
     public var firstUndecidedOffset: Offset
 
     public init(from start: LogPoint, to end: LogPoint) {

@@ -2,11 +2,11 @@ public import Model
 
 /// The changes that log recovery must make to a log, and the data loss that recovery has found.
 public struct RecoveryPlan: Hashable, Sendable {
-    /// The point at which recovery truncates the log, or nil if no truncation is needed. Recovery moves the later bytes
-    /// and segments to the set-aside store instead of deleting them.
+    /// The point at which recovery truncates the log, or nil if no truncation is needed. Recovery does not delete the
+    /// later bytes and segments, but moves them out of the log into the store for set-aside data.
     public var truncationPoint: LogPoint?
-    /// The points at which segments before the active segment have trailing invalid bytes. Recovery removes these
-    /// bytes, but keeps the later segments.
+    /// The points at which invalid bytes start at the end of a segment other than the active segment. Recovery removes
+    /// these bytes, but keeps the later segments.
     public var trims: [LogPoint] = []
     /// The offset ranges whose segment files were lost, in ascending order.
     public var missing: [Range<Offset>] = []
@@ -24,7 +24,7 @@ public struct RecoveryPlan: Hashable, Sendable {
 
     public init() {}
 
-    /// True if the plan has found neither a loss nor damage.
+    /// True if recovery has found no lost records and no corrupt batches that remain in the log.
     public var isWhole: Bool { loss == nil && missing.isEmpty && damage.isEmpty }
 
     /// Records an offset gap that may be a lost segment, by extending `unconfirmedOffsets` to the end of `gap`. The
@@ -52,21 +52,23 @@ public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
     case swapAdopted
     /// The deletion of old segments was interrupted, so the log still has segments that the manifest no longer lists.
     case leftoverAdopted
-    /// Recovery ignores the checkpointed recovery point, because the log may have been truncated after that checkpoint.
+    /// The log may have been truncated after the recovery point was checkpointed. Recovery therefore ignores the
+    /// checkpoint, and uses the lower offset up to which the manifest shows the log as synced.
     case recoveryPointIgnored
     case cleanShutdownTrusted
     /// The log has batches that were written after the manifest was last updated, and recovery keeps these batches.
     case unclaimedBatchesKept
     case segmentGapAccepted
     case tornWriteCut
-    /// A power failure has lost the end of a segment but kept a later segment. Recovery truncates the log at the loss.
+    /// After a power failure, the end of a segment is missing although a later segment exists. Recovery truncates the
+    /// log where the missing part starts.
     case holeCut
     case corruptionCut
     case corruptionKept
     case sealedSegmentTrimmed
     case missingRangeKept
     case missingRangeCut
-    /// The log ends below an offset that was durable.
+    /// The log has lost records at its end: the log now ends below an offset that is known to have been durable.
     case endLost
     /// All remaining records lie below the log start offset.
     case endsBelowStart

@@ -11,7 +11,8 @@ public struct RecoveryPlanner: Sendable {
     /// The non-empty runs of batches that the manifest lists, by the base offset of their segment. The segments that an
     /// interrupted compaction or repair may have replaced are omitted.
     private let claims: [Offset: [LogSpan]]
-    /// The offset ranges in which the manifest lists records or a known loss, one for each segment.
+    /// For each segment in the manifest, the offset range that the manifest lists, in ascending order. The ranges
+    /// include the offsets that the manifest already marks as lost.
     private let claimedRanges: [Range<Offset>]
     private let firstClaimedSegment: Offset
 
@@ -70,8 +71,8 @@ public struct RecoveryPlanner: Sendable {
             let isClaimed = claimed.end.position > 0
             let isAdopted = !isClaimed && isAdopted(base)
             let matches = isAdopted || claimed.end.position == size ?? 0
-            // Trust a segment only if it ends below the recovery point. If the segment ends exactly there, its indexes
-            // may have been written after the checkpoint.
+            // Skip reading a segment only if the shutdown was clean or the segment ends below the recovery point. If
+            // the segment ends exactly at the recovery point, its indexes may have been written after the checkpoint.
             let isCheckpointed = isClean || next.map { $0 < recoveryPoint } == true
             return SegmentExamination(
                 baseOffset: base, fileSize: size, nextSegment: next, claims: claimed,
@@ -161,7 +162,8 @@ public struct RecoveryPlanner: Sendable {
         let end = plan.truncationPoint ?? scans.last?.end ?? LogPoint(startOf: .zero)
         let later = examinations.count { $0.baseOffset > end.segment && $0.fileSize ?? 0 > 0 }
         let last = examinations.last { $0.baseOffset == end.segment }
-        // A corrupt last batch is removed like a torn write, unless there is evidence that the batch was synced.
+        // Permit the removal of a corrupt last batch, as for a torn write, unless there is evidence that the batch was
+        // synced.
         if later == 0, loss.provenEnd <= end.offset, last?.fileSize != nil, try !hasValidBatch(end)
         {
             return nil
@@ -198,19 +200,23 @@ public struct RecoveryPlanner: Sendable {
         return Set(conditions.filter(\.1).map(\.0))
     }
 
-    /// Adds to `plan` the handling of the segments that are missing before the first existing segment file.
+    /// Checks whether segments are missing before the log's first existing segment file, and updates `plan`
+    /// accordingly.
     private func planStart(before first: SegmentExamination, _ plan: inout RecoveryPlan) {
         let start = min(claimedRanges.first?.lowerBound ?? first.baseOffset, first.baseOffset)
         guard let lost = firstLostOffset(in: start..<first.baseOffset) else {
-            // Apache Kafka does not checkpoint a log start offset that equals the base offset of the first segment.
+            // Without the manifest, the offsets between the checkpointed log start offset and the first segment are
+            // ambiguous. Segments may be lost, or the checkpoint may be outdated: Apache Kafka does not checkpoint a
+            // log start offset that equals the base offset of the first segment.
             if evidence.isManifestLost, evidence.startOffset < first.baseOffset {
                 plan.addUnconfirmed(evidence.startOffset..<first.baseOffset)
             }
             return
         }
         if first.fileSize == nil || evidence.policy == .endAtAnyDamage {
-            // If no segment file remains, the log ends at the first lost offset. A metadata log needs no action here,
-            // because Raft itself detects a log that starts after its snapshot.
+            // If no segment file remains, the log ends at the first lost offset. If only the first segments of a
+            // metadata log are missing, no action is needed here, because Raft itself detects a gap between its
+            // snapshot and its log.
             if first.fileSize == nil {
                 truncate(at: LogPoint(startOf: lost), .missingRangeCut, &plan)
             }
@@ -220,8 +226,8 @@ public struct RecoveryPlanner: Sendable {
         plan.branches.insert(.missingRangeKept)
     }
 
-    /// Adds to `plan` the handling of one segment and of the offset gap after that segment. Returns true if the plan
-    /// truncates the log there because of corruption.
+    /// Updates `plan` for any damage in one segment, and for the offset gap after that segment. Returns true if the
+    /// plan truncates the log in that segment because of corruption.
     private func planSegment(at index: Int, _ scan: SegmentScan, _ plan: inout RecoveryPlan) -> Bool
     {
         let hasLaterBatches = examinations[(index + 1)...].contains { $0.fileSize ?? 0 > 0 }
@@ -292,7 +298,8 @@ public struct RecoveryPlanner: Sendable {
         if let lost = firstLostOffset(in: gap) { return lost }
         let isComplete = claims[scan.end.segment]?.last?.end == scan.end
         if scan.remainder != nil, !isComplete { return gap.lowerBound }
-        // The metadata log has no valid gaps, except after old segments whose removal a crash has interrupted.
+        // In the metadata log, an offset gap always means a loss. The exception is a gap after old segments that remain
+        // only because a crash has interrupted their deletion.
         if evidence.policy == .endAtAnyDamage {
             return gap.upperBound <= firstClaimedSegment ? nil : gap.lowerBound
         }

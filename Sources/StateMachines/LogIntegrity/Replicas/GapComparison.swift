@@ -6,8 +6,9 @@ internal import Records
 /// segments (docs/design/storage.md). A gap that compaction cannot explain is a lost segment.
 ///
 /// Replicas compact independently, so a record that only the other replica has is not yet evidence of a loss. The
-/// comparison therefore tracks the values that the other replica has in the gaps, and reads on in that replica's log. A
-/// tracked value that remains in `LatestValues` proves a loss.
+/// comparison therefore tracks the records that the other replica has in the gaps, and then reads the rest of that
+/// replica's log. If no later record replaces a tracked record (`LatestValues`), compaction cannot have removed the
+/// tracked record, so the local log has lost it.
 public struct GapComparison: Sendable {
     /// The maximum number of keys that the comparison holds. Further keys are not examined.
     static let keysMax = 1 << 18
@@ -15,7 +16,8 @@ public struct GapComparison: Sendable {
     private let gaps: [Range<Offset>]
     private let isCompacted: Bool
     private let committedEnd: Offset
-    /// The values that the other replica has in the gaps, and that no later record has replaced so far.
+    /// The records that the other replica has in the local log's offset gaps, and that no later record with the same
+    /// key has replaced so far.
     private var missing = LatestValues()
     /// The offset up to which the other replica's batches have been processed.
     private var position = Offset.zero

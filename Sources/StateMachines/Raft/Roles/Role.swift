@@ -93,7 +93,8 @@ struct Follower: Equatable, Sendable {
     /// Whether the connection to the leader was lost and no response has arrived since. If so, the next Fetch requests
     /// an immediate response.
     var suspectsLeaderFailure = false
-    /// Whether the latest Fetch response showed that the leader lacks committed records.
+    /// True if the latest Fetch response showed that the leader lacks committed records that this follower has. The
+    /// follower then lets its fetch timeout expire, so that another leader can be elected.
     var isLeaderRejected = false
     /// When the follower next checks whether to send UpdateRaftVoter or an auto-join request.
     var voterRequestDue: Instant

@@ -2,10 +2,10 @@ import Model
 
 /// The voter set change that a leader has in progress (KIP-853).
 ///
-/// After the request, the leader proposes a record with the new voter set, and the caller appends that record to the
-/// log. The change is complete once a majority of the new voter set has replicated the record. Adding a voter starts
-/// with an ApiVersions request to the new voter. Removing a voter starts with a wait for the fetches of the remaining
-/// voters.
+/// To add a voter, the leader first sends an ApiVersions request to the new voter. To remove a voter, the leader first
+/// waits until a majority of the remaining voters has fetched. The leader then proposes a record with the new voter
+/// set, and the caller of the state machine appends that record to the log. The change is complete once a majority of
+/// the new voter set has replicated the record.
 struct VoterChange: Equatable, Sendable {
     enum Step: Equatable, Sendable {
         /// The leader is waiting for the new voter's ApiVersions response.

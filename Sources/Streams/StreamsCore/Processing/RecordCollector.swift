@@ -7,8 +7,8 @@ package struct InputRecord: Hashable, Sendable {
     package var timestamp: Int64
     package var key: [UInt8]?
     package var value: [UInt8]?
-    // `@usableFromInline` keeps the import of this property's type public, which the compiler needs to specialize
-    // generic code (docs/design/streams.md).
+    // The compiler specializes generic code only if the module of this property's type is imported publicly.
+    // `@usableFromInline` keeps that import public (docs/design/streams.md).
     @usableFromInline package var headers: [RecordHeader]
 
     package init(

@@ -1,10 +1,11 @@
 package import StreamsCore
 
-/// The sans-I/O rules that resolve source patterns to topics (docs/design/streams.md).
+/// The rules that resolve the regular expressions of a topology's sources to topics (docs/design/streams.md). This type
+/// performs no I/O.
 ///
-/// The topology of a streams group can neither contain patterns nor change while the group has members. The group
-/// therefore knows only the *declared* topics, which determine the number of tasks. The tasks also read every other
-/// matching topic whose partitions fit these tasks.
+/// The topology of a streams group can neither contain regular expressions nor change while the group has members. The
+/// group's topology therefore lists a fixed set of source topics, the *declared* topics, which determine the number of
+/// tasks. The tasks also read every other matching topic whose partitions fit these tasks.
 package struct SourceTopicResolver {
     /// Sorted topic names by sub-topology ID.
     package typealias Topics = [Int: [String]]

@@ -27,7 +27,7 @@ package struct DeclaredResources: Sendable {
     private let declarations: Declarations
     private let host: ToolContext
 
-    /// Reads and checks the files, and prints their warnings.
+    /// Reads and checks the resource files at `paths`, and prints the warnings about them.
     package init(
         paths: [String], cluster: String? = nil, secretsDirectory: String? = nil,
         on host: ToolContext
@@ -57,7 +57,8 @@ package struct DeclaredResources: Sendable {
         await admin.close()
     }
 
-    /// Applies the files, or only prints the plan, and returns the exit code.
+    /// Changes the cluster to match the resource files, and returns the exit code. A dry run only prints the planned
+    /// changes.
     func apply(
         with admin: Admin, _ options: Options, report: @escaping @Sendable (String) -> Void
     ) async throws(ToolFailure) -> Int32 {
@@ -100,7 +101,7 @@ package struct DeclaredResources: Sendable {
         return ResourcePlanner.plan(declarations, for: cluster, options: options)
     }
 
-    /// Prints the warnings, and throws the errors.
+    /// Prints the warnings in `diagnostics`. If there are errors, throws a failure that lists them.
     private func check(_ diagnostics: FileDiagnostics) throws(ToolFailure) {
         for line in diagnostics.warningLines { host.output.error(line) }
         guard diagnostics.errorCount > 0 else { return }

@@ -58,7 +58,7 @@ package enum ClusterMirrorsCommand: Tool {
         "resume": .resume, "stop": .stop, "switch": .switchOver, "list": .describe,
         "describe": .describe,
     ]
-    /// The default time limit of a command, which must cover the timeout of an open transaction.
+    /// The default time limit of a command. The limit must be long enough for an open transaction to time out.
     private static let defaultTimeoutMs: Int64 = 120_000
     /// The minimum timeout of each request during a planned switch to the destination cluster. `--timeout-ms` limits
     /// how long the source's producers are blocked, and a low value must not also fail the request that cancels the

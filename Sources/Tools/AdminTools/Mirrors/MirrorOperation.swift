@@ -12,7 +12,8 @@ struct MirrorOperation {
     private typealias Topic = ClusterMirrorResult.Topic
 
     private static let pollInterval = Duration.milliseconds(50)
-    /// The time after which the tool prints the problems that delay the command.
+    /// How long the tool waits silently for a command to take effect. After this time, the tool prints the problems
+    /// that delay the command.
     private static let quietPeriod = Duration.seconds(3)
     private static let dryRunMessage = "This was a dry run. Nothing has changed."
 
@@ -29,12 +30,12 @@ struct MirrorOperation {
     }
 
     func run(_ action: ClusterMirrorAction) async throws(ToolFailure) -> Int32 {
-        // Describe the mirror first, because its warnings and the number of records that the failover removes are
-        // unavailable afterwards.
+        // Describe the mirror before a failover. Afterwards, the mirror's warnings and the number of records that the
+        // failover removes are no longer available.
         let isFailover = action == .stop || action == .switchOver
         let before = isFailover ? try await describe()?.mirrors.first : nil
-        // Print a preview before the switch makes the source topics read-only, because the preview contains the
-        // commands that undo that step.
+        // A planned switch to the destination cluster makes the source topics read-only. Print a preview first, because
+        // the preview contains the commands that make these topics writable again.
         if action == .switchOver {
             var preview = command
             preview.isDryRun = true

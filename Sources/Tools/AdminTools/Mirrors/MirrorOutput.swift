@@ -46,8 +46,9 @@ enum MirrorOutput {
             + mirror.warnings.map { "Warning: \($0)" }
     }
 
-    /// Returns the lines that preview a failover. For each partition, they show the offset at which the log would end
-    /// and the numbers of offsets that would be lost.
+    /// Returns a table that previews a failover. For each partition, the table shows the offset at which the log would
+    /// be truncated, the number of copied offsets that the truncation would remove, and the number of offsets that have
+    /// not been copied from the source cluster.
     static func failover(of mirror: Mirror) -> [String] {
         let rows = mirror.topics.flatMap { topic in
             topic.partitions.map {
@@ -63,8 +64,8 @@ enum MirrorOutput {
         return table(header, rows)
     }
 
-    /// Returns one line for each topic after a failover, with the time up to which the topic has the source's records.
-    /// `before` is the state of the mirror shortly before the failover.
+    /// Returns one line of output for each topic after a failover. The line states the time up to which the topic has
+    /// the source cluster's records. `before` is the state of the mirror shortly before the failover.
     static func cuts(of topics: [ClusterMirrorResult.Topic], before: Mirror) -> [String] {
         topics.map { topic in
             let earlier = before.topics.first { $0.name == topic.name }

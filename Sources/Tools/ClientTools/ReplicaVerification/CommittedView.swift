@@ -10,7 +10,8 @@ struct CommittedView {
     /// A record that a `read_committed` consumer would see on one replica, but not on another replica.
     struct Mismatch: Hashable {
         let offset: Offset
-        /// True if the record begins a transaction without a marker. False if it is the latest value of its key.
+        /// True if the record is the first record of a transaction that has no commit or abort marker. False if the
+        /// record is the latest value of its key.
         let isOpenTransaction: Bool
     }
 
@@ -49,7 +50,8 @@ struct CommittedView {
         }
     }
 
-    /// Returns the latest values and the open transactions that this replica has and the replica `other` does not have.
+    /// Returns the differences from the view of the replica `other`. The result has each key's latest value and each
+    /// open transaction that only this replica has.
     func mismatches(with other: CommittedView) -> [Mismatch] {
         let offsets = values.offsets(missingFrom: other.values)
         let transactions = openTransactions.filter { other.openTransactions[$0] != $1 }

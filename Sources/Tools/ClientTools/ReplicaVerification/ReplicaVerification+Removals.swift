@@ -95,8 +95,9 @@ extension ReplicaVerification {
                     throw ReadFailure(replica: replica, cause: cause)
                 }
             }
-            // If there are too many keys, return nil so that the caller splits the range of key hashes. A very small
-            // range is not split further, because splitting does not reduce the number of open transactions.
+            // If the view holds too many entries, return nil so that the caller splits the range of key hashes. A very
+            // small range is not split further, because its entries may be open transactions, whose number does not
+            // depend on the range.
             if view.count > Self.keysMax, hashes.upperBound - hashes.lowerBound > 1 << 48 {
                 return nil
             }
@@ -106,8 +107,8 @@ extension ReplicaVerification {
     }
 
     /// Describes the records that one replica serves although another replica has deleted them. Returns nil if there
-    /// are no such records, or if retention may have deleted them, because each replica applies retention
-    /// independently.
+    /// are no such records. Also returns nil if retention can explain the difference, because each replica applies
+    /// retention independently.
     func compareStarts(_ plan: PartitionTarget, _ outcome: Outcome) async throws(ReadFailure)
         -> String?
     {

@@ -12,7 +12,8 @@ struct ReplicaVerification: Sendable {
         let replicas: [BrokerID]
         let isCompacted: Bool
         let isTiered: Bool
-        /// The age in milliseconds below which retention deletes no record. Nil if the topic has a size limit.
+        /// The minimum time in milliseconds for which the topic retains every record (`retention.ms`). Nil if the topic
+        /// has a `retention.bytes` limit, which can delete records of any age.
         let retainedMilliseconds: Int64?
     }
 
@@ -53,7 +54,8 @@ struct ReplicaVerification: Sendable {
             progress.advance(by: 1)
             outcomes.append(outcome)
             progress.clear()
-            // Most partitions of the internal topics are empty, and their lines would hide the other results.
+            // Print nothing for an empty partition of an internal topic. Most of these partitions are empty, and their
+            // output would bury the other results.
             let isQuiet =
                 outcome.findings.isEmpty && outcome.range.isEmpty
                 && plan.partition.topic.text.hasPrefix("__")

@@ -127,7 +127,8 @@ package enum ReplicaVerificationTool: Tool {
         return targets
     }
 
-    /// Returns the age below which a topic's retention deletes no record, or nil if the topic has a size limit.
+    /// Returns the minimum time in milliseconds for which a topic retains every record (`retention.ms`). Returns nil if
+    /// the topic has a `retention.bytes` limit, which can delete records of any age.
     private static func retainedMilliseconds(_ entries: [ConfigEntry]) -> Int64? {
         func limit(_ name: String) -> Int64? {
             let value = entries.first { $0.name == name }?.value.flatMap { Int64($0) }

@@ -9,12 +9,15 @@ struct AttachmentPlan {
     private(set) var attachments: [TopicAttachment] = []
     /// The lines of output that list the offsets of each partition and the skipped topics.
     private(set) var report: [String] = []
-    /// The problems that prevent the command from recreating any topic from the bucket, each with its remedy.
+    /// A description of each problem that stops `martlet tiered-storage attach`, with its remedy. If there is any such
+    /// problem, the command recreates no topic.
     private(set) var obstacles: [String] = []
 
+    /// Plans which of the topics in the bucket (`stored`) are recreated in the cluster.
+    ///
     /// - Parameters:
-    ///   - existing: The topics of the cluster.
-    ///   - acceptsLoss: Whether a topic is attached although it has damaged or missing segments.
+    ///   - existing: The topics that the cluster already has.
+    ///   - acceptsLoss: Whether a topic is recreated although it has damaged or missing segments.
     init(_ stored: [StoredTopic], existing: [(name: Identifier, id: TopicID)], acceptsLoss: Bool) {
         let existingIDs = Dictionary(existing.map { ($0.name, $0.id) }) { first, _ in first }
         for topic in stored {

@@ -58,7 +58,8 @@ struct ForeignSegments {
                     + "\(partition), whose leader did not respond: \(error.description) Run martlet explain topic "
                     + "\(topic.name), and run the command again when the partition is available.")
         }
-        // A segment with lower leader epochs than the local records never replaces these records.
+        // Select only the segments that could replace this cluster's local records. A segment with lower leader epochs
+        // than the local records never replaces these records.
         let foreign = unknown.filter {
             $0.endOffset >= localStart.offset && $0.lastEpoch >= localStart.leaderEpoch
                 && boundary?.excludes($0, of: number, localStart: localStart.offset) != true

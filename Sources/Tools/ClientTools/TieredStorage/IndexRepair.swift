@@ -29,11 +29,14 @@ struct IndexRepair {
         return inventory.segments.filter { !indexed.contains($0.name.segmentID) }
     }
 
-    /// Returns the segments that the repair adds to the remote log metadata.
+    /// Returns the segments that the repair adds to the remote log metadata, chosen among the segments that the
+    /// metadata lacks (`unindexed`). The result has two kinds of segments:
     ///
-    /// The result has the segments that cover the missing offsets in `gaps`. It also has the segments that are marked
-    /// as deleted, so that the brokers complete their deletion, unless such a segment overlaps a gap. The other
-    /// segments are not needed, because their records are in the leader's local log or below the log start offset.
+    /// - Live segments that cover missing offsets in `gaps`.
+    /// - Segments that are marked as deleted and overlap no gap, so that the brokers complete their deletion.
+    ///
+    /// The other live segments are not needed, because their records are in the leader's local log or below the log
+    /// start offset.
     static func selected(among unindexed: [StoredTopic.Segment], gaps: [Range<Offset>])
         -> [StoredTopic.Segment]
     {
@@ -42,7 +45,8 @@ struct IndexRepair {
         }
     }
 
-    /// Repairs the metadata of a topic, and returns true if the metadata then covers all remote offsets.
+    /// Adds missing segments to the remote log metadata of a topic. `unindexed` has the segments that are in the bucket
+    /// but not in the metadata. Returns true if the metadata then covers all remote offsets.
     func repair(_ topic: TopicDescription, from unindexed: StoredTopic?) async throws(ToolFailure)
         -> Bool
     {
@@ -128,7 +132,7 @@ struct IndexRepair {
         return try listed.result.get()
     }
 
-    /// Appends changes of one partition to `__remote_log_metadata`.
+    /// Appends remote log metadata events for one partition of `topic` to `__remote_log_metadata`.
     func append(_ changes: [RemoteLogEvent.Change], of topic: Identifier, _ key: PartitionKey)
         async throws(ToolFailure)
     {

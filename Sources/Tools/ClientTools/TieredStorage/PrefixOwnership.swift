@@ -11,7 +11,8 @@ internal import ToolKit
 /// The operations with which a tool reads and changes which cluster owns a key prefix in the tiered storage bucket
 /// (docs/design/tiered-storage.md).
 struct PrefixOwnership {
-    /// How long the tool waits for an in-flight write of the bucket's former owner to reach the object store.
+    /// How long the tool waits after a takeover before it checks the ownership again. During this time, a write that
+    /// the bucket's former owner has already sent can reach the object store.
     private static let settlingTime = Duration.seconds(2)
     private static let attemptsMax = 3
     private static let allBrokers = ConfigResource(.broker, "")
@@ -58,7 +59,7 @@ struct PrefixOwnership {
             : "The owner of \(url) has newer cluster metadata than the brokers."
     }
 
-    /// Throws unless the cluster may change the bucket.
+    /// Throws unless the cluster is allowed to write and delete objects under the bucket's key prefix.
     func require() async throws(ToolFailure) {
         guard let denial = try await denial(by: readOwner()) else { return }
         throw .failed(
@@ -72,7 +73,7 @@ struct PrefixOwnership {
         return try await denial(by: owner) == nil
     }
 
-    /// Forbids the brokers to change the bucket.
+    /// Sets the cluster-wide config that forbids the brokers to write or delete objects in the tiered storage bucket.
     func makeReadOnly() async throws(ToolFailure) {
         try await change(.set(BucketOwner.readOnlyConfigName, "true"))
     }
@@ -84,8 +85,9 @@ struct PrefixOwnership {
         var owner = BucketOwner(
             clusterID: try await requireSuccess(await admin.describeCluster()).clusterID)
         owner.token = token
-        // Add the ownership token to the cluster config before writing it to the bucket, so that the brokers already
-        // know it. The brokers add their addresses to the owner object later.
+        // Add the ownership token to the cluster config before writing the token to the bucket, so that the brokers
+        // already have the token when they read it from the bucket. The brokers later add their addresses to the object
+        // that names the bucket's owner.
         try await change(.append(BucketOwner.tokensConfigName, token))
         // Retry, because a write of the former owner that was in flight can undo the take-over.
         for attempt in 1...Self.attemptsMax {

@@ -32,7 +32,8 @@ struct SegmentUndeletion {
                 return remaining.lowerBound..<end
             }
             guard !range.isEmpty else { return nil }
-            // Reads and uploads have separate thread pools, so this wait cannot block the read.
+            // The upload's thread blocks here until the download has completed. This cannot deadlock, because downloads
+            // and uploads have separate thread pools.
             let outcome = ConditionMonitor<Result<SharedBytes, ObjectStorageError>?>(nil)
             store.read(key, range: range) { result in outcome.changeAndWakeAll { $0 = result } }
             let result: Result<SharedBytes, ObjectStorageError> = outcome.wait { $0 }
@@ -44,14 +45,15 @@ struct SegmentUndeletion {
         }
     }
 
-    /// The number of segments that are examined for one offset. The uploads of different leaders can overlap.
+    /// The maximum number of segments that are examined to find the segment that contains an offset. Several segments
+    /// can contain the offset, because the uploads of different leaders can overlap.
     private static let overlappingSegmentsMax = 8
 
     let bucket: Bucket
     let entropy: any RandomSource
 
-    /// Returns the later segments that have the markers of the transactions which are open at the end of the deleted
-    /// segment `last`. The result is nil if the bucket lacks a marker.
+    /// Some transactions may still be open at the end of the deleted segment `last`. Returns the following segments up
+    /// to the last commit or abort marker of these transactions, or nil if the bucket lacks such a marker.
     ///
     /// - Parameter listed: The segments of the same partition that are not deleted, in ascending order.
     func segmentsWithMarkers(after last: StoredTopic.Segment, among listed: [ListedSegment])

@@ -5,10 +5,12 @@ internal import RemoteStorage
 
 /// The classification of a bucket's objects by `martlet sweep` (docs/design/tiered-storage.md).
 ///
-/// The tool treats an object as orphaned only if the object's segment appears in this cluster's metadata, so the
-/// objects of another cluster are never deleted. A broker commits a segment's first metadata record before it uploads
-/// the segment's objects, and the tool reads the metadata after it has listed the objects. An upload in progress
-/// therefore always belongs to a segment that is in the metadata and is not deleted.
+/// The tool treats an object as orphaned only if the object's segment appears in this cluster's remote log metadata, so
+/// the objects of another cluster are never deleted.
+///
+/// The objects of an upload in progress are not deleted either. A broker adds a segment to the metadata before it
+/// uploads the segment's objects, and the tool reads the metadata after it has listed the objects. The tool therefore
+/// finds such a segment in the metadata, in a state other than deleted.
 struct SweepPlan {
     /// The objects of one topic's segments that the metadata does not mark as deleted.
     struct TopicObjects {

@@ -97,7 +97,8 @@ package enum TieredStorageCommand: Tool {
                 || ids.contains(id.description)
         }
 
-        /// Throws if a selected topic is not among `found`.
+        /// Throws if a topic that `--topic` or `--topic-id` selects is not among `found`. `place` names where the tool
+        /// has searched, such as "the bucket", for the error message.
         private func requireSelection(among found: [(Identifier, TopicID)], _ place: String)
             throws(ToolFailure)
         {
@@ -123,11 +124,12 @@ package enum TieredStorageCommand: Tool {
             return inventory
         }
 
-        /// Reads the manifests of the selected topics, and omits the segments that conflict with other segments.
+        /// Reads the segment manifests of the topics that the user has selected. Omits conflicting segments, which have
+        /// different records at the same offset and leader epoch.
         ///
         /// - Parameters:
-        ///   - areDeleted: Whether the caller uses the segments that are marked as deleted, instead of the other
-        ///     segments.
+        ///   - areDeleted: True to look for conflicts among the segments that are marked as deleted. False to look
+        ///     among the other segments.
         ///   - catalog: The remote log metadata, whose segments take precedence in a conflict.
         private func readSelectedTopics(
             of segments: [ListedSegment], areDeleted: Bool = false,
@@ -203,8 +205,8 @@ package enum TieredStorageCommand: Tool {
             return isComplete
         }
 
-        /// Recreates the selected topics from their segments in the bucket. Returns false if a damaged or ambiguous
-        /// topic has prevented that.
+        /// Recreates the selected topics from their segments in the bucket. Returns false, and recreates nothing, if a
+        /// topic has a problem such as damaged segments or segments from two clusters.
         func attach() async throws(ToolFailure) -> Bool {
             var stored = try await readSelectedTopics(of: listBucket().segments)
             for index in stored.indices {

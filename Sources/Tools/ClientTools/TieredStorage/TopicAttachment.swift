@@ -11,8 +11,9 @@ internal import WireMessages
 /// Creates a topic on top of its existing segments in a tiered storage bucket (docs/design/tiered-storage.md). The
 /// partitions' leaders then add these segments to the remote log metadata themselves.
 struct TopicAttachment {
-    /// The distance between the last leader epoch in the bucket and the topic's first epoch. The distance is large so
-    /// that a former owner that is still running does not reach the epochs of this cluster's records.
+    /// The amount by which the recreated topic's first leader epoch exceeds the last leader epoch in the bucket. The
+    /// cluster that formerly owned the bucket may still be running. The large gap keeps that cluster from reaching the
+    /// leader epochs of this cluster's records.
     private static let epochGap: Int32 = 100_000
     private static let indexingTimeout = Duration.minutes(10)
     private static let pollInterval = Duration.milliseconds(200)
@@ -26,7 +27,7 @@ struct TopicAttachment {
 
     let name: Identifier
     let id: TopicID
-    /// The offsets of each partition that has segments, with the lowest partition first.
+    /// The offset range of each partition that has segments in the bucket, in ascending order of partition number.
     private(set) var partitions: [(number: Int32, offsets: Range<Offset>)] = []
     /// One message for each range of offsets that is missing between two remote segments.
     private(set) var gaps: [String] = []

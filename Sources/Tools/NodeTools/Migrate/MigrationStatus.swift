@@ -38,9 +38,11 @@ struct MigrationStatus: Sendable {
     /// False if the quorum could not be described, in which case `nodes` lacks the dedicated controllers.
     let listsAllNodes: Bool
 
+    /// Determines for each node whether it can be stopped safely.
+    ///
     /// - Parameters:
-    ///   - acceptsDowntime: If true, the status ignores the reasons against a stop that waiting cannot resolve.
-    ///   - lostNodes: The nodes that will not return.
+    ///   - acceptsDowntime: If true, a problem that will not go away by waiting does not prevent a stop.
+    ///   - lostNodes: The nodes that are permanently gone.
     init(
         _ observation: MigrationObserver.Observation, acceptsDowntime: Bool = false,
         lostNodes: Set<BrokerID> = []

@@ -147,7 +147,8 @@ struct NodeFileInspector: Sendable {
             let before = try lastWrite()
             let recovery = try JournalRecovery(
                 of: directory, among: directories, isDryRun: true, on: fileSystem)
-            // A journal that changed during the check belongs to a running node, whose segments have all records.
+            // If the journal changed during the check, the node is running. Report nothing, because the log segments of
+            // a running node contain all records of the journal.
             guard try lastWrite() == before else { return nil }
             if let problem = recovery.problem {
                 return HealthFinding(

@@ -27,8 +27,8 @@ extension StatusReport {
             + (rest > 0 ? ["... and \(rest) more (see martlet doctor)"] : [])
     }
 
-    /// The informational findings about records that brokers have set aside instead of deleting them. The list is empty
-    /// if the nodes know that no data was lost.
+    /// The informational findings about records that brokers have removed from their logs but have kept on disk (set
+    /// aside). The list is empty if the nodes report that none of these removals has lost data.
     private var setAsideNotes: [HealthFinding] {
         let summaries = observed.observedNodes.flatMap(\.setAside)
         return summaries.allSatisfy { $0.impact == "no-loss" }

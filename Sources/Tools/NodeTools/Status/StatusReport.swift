@@ -11,8 +11,8 @@ struct StatusReport: Sendable {
         let id: BrokerID
         let address: String?
         let state: String
-        /// The voter's role: `leader`, `follower`, `behind`, `absent` or `replaced`. Nil for a non-voter or an unknown
-        /// quorum.
+        /// The node's role in the metadata quorum: `leader`, `follower`, `behind`, `absent` or `replaced`. Nil if the
+        /// node is not a voter, or if the state of the quorum is unknown.
         let quorumRole: String?
         let leaders: Int
         let replicas: Int

@@ -29,8 +29,8 @@ struct LocalClusterAccess: Sendable {
     /// The file that contains `properties`, or nil if no such file was written.
     private var file: String?
 
-    /// Derives the settings, and writes them to `client.properties` in the cluster's directory. The file is omitted if
-    /// it would leave the user's own credentials from `--override` in a directory that is not temporary.
+    /// Derives the client's security settings, and writes them to `client.properties` in the cluster's directory. If
+    /// the credentials are the user's own (from `--override`), the file is written only in a temporary directory.
     init(_ plan: LocalClusterLayout, overrides: [String], on host: ToolContext) throws(ToolFailure)
     {
         var nodeProperties = try host.properties(ofFile: plan.nodes[0].configuration)

@@ -91,8 +91,8 @@ struct LocalClusterLayout: Sendable {
         self.nodes = nodes
     }
 
-    /// The separate layout of each cluster (site). The schema registry of the second cluster uses the port below the
-    /// first registry's port.
+    /// One layout for each cluster (site) that `martlet up` runs. The schema registry port of the second cluster is the
+    /// first cluster's registry port minus one.
     var sites: [LocalClusterLayout] {
         (0..<siteCount).map { index in
             var site = self

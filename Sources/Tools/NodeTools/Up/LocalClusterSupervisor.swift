@@ -250,8 +250,8 @@ struct LocalClusterSupervisor {
     private mutating func exited(_ node: LocalClusterLayout.Node, code: Int32) {
         let wasKilledHere = if case .killing = nodes[node.id] { true } else { false }
         nodes[node.id] = .exited(code: code)
-        // A SIGKILL is not a failure, because a user may kill a node from another terminal. In a test fixture, a
-        // SIGKILL that this process has not sent counts as a crash.
+        // An exit by SIGKILL normally is not a failure, because a user may kill a node from another terminal. In a test
+        // fixture, however, a SIGKILL that this process has not sent counts as a crash.
         let isKilled = code == Self.killedCode && (wasKilledHere || !isStopping && !plan.isFixture)
         if code != 0, !isKilled {
             exitCode = ExitCode.failure

@@ -6,14 +6,18 @@ internal import Platform
 internal import Ports
 package import ToolKit
 
-/// `martlet up`: a cluster of combined nodes on this machine, one process each, for trying out failover.
+/// `martlet up`: runs a cluster on this machine for trying out failover. Each node is one process that is both broker
+/// and controller.
 ///
-/// Node n (from 1) listens for clients on `base-port` + n - 1, for the quorum 1000 above that, and for
-/// metrics 552 above it (9644 for 9092). Its files are in `DIR/node-n`. A second start with the same directory
-/// continues the same cluster. The command prints every change of controller and of partition leader. Nodes
-/// are killed and restarted with a key, or with `--kill` and `--start`; they never restart automatically, and they
-/// end with this process. `--fixture` runs a temporary cluster for a test (`docs/test-fixtures.md`). `--sites 2` runs
-/// a second cluster that mirrors the first cluster.
+/// Node n (counted from 1) has the client port `base-port` + n - 1. Its controller port is the client port plus 1000,
+/// and its metrics port is the client port plus 552 (9644 for 9092). Its files are in `DIR/node-n`. A second start with
+/// the same directory continues the same cluster.
+///
+/// The command prints every change of controller and of partition leader. The user kills and restarts nodes with a key
+/// press, or with `--kill` and `--start`. Nodes never restart automatically, and they exit with this process.
+///
+/// `--fixture` runs a temporary cluster for a test (`docs/test-fixtures.md`). `--sites 2` runs a second cluster that
+/// mirrors the first cluster.
 package enum UpCommand: Tool {
     package static let name = "up"
     package static let summary =
@@ -166,8 +170,8 @@ package enum UpCommand: Tool {
         _ plan: LocalClusterLayout, _ arguments: Arguments, _ runtime: ClientRuntime,
         on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
-        // Read the parent's process ID first. If the parent exits while the files are being written, this process gets
-        // another parent.
+        // Read the parent's process ID before writing the cluster's files. If the parent exits in the meantime, this
+        // process gets another parent, and a later read would return the wrong ID.
         let parent = HostProcess.parentID
         let program: String
         do { program = try HostProcess.executablePath() } catch {

@@ -73,8 +73,8 @@ struct AcceptLossCommand {
         }
     }
 
-    /// Completes the files of the changed log directory, so that Apache Kafka can start on it again. If that fails,
-    /// this method prints the reason. Martlet can start in either case.
+    /// Brings the files of the log directory `changed` into a state in which Apache Kafka can start on them again. If
+    /// that fails, this method prints the reason. Martlet can start in either case.
     private func handOver(_ changed: LogDirectory, among directories: RecoveryDirectories) {
         let logDirectories = directories.locked.filter { node.logDirectories.contains($0.path) }
         var handOver = OfflineHandOver(
@@ -83,7 +83,8 @@ struct AcceptLossCommand {
         host.output.line("Martlet can start, but Apache Kafka cannot start yet. \(problem)")
     }
 
-    /// Verifies the whole log, replaces its damaged ranges, and returns their offsets.
+    /// Verifies the partition's whole log, and accepts the loss of its missing and corrupt records by replacing the
+    /// damaged ranges. Returns the offsets of these ranges.
     private func acceptLoss(of partition: TopicPartition, in directory: LogDirectory)
         throws(LogError) -> [Range<Offset>]
     {

@@ -21,19 +21,19 @@ struct BrokerMetadataPositions {
 
     mutating func recordFailure(of broker: BrokerID, cause: String) { failures[broker] = cause }
 
-    /// Returns the brokers whose metadata is newer than a copy of the metadata log that ends at `end`. The broker with
-    /// the newest metadata comes first.
+    /// Returns the brokers that have applied newer metadata than the metadata log from which the quorum is recovered.
+    /// That log ends at `end`. The broker with the newest metadata comes first.
     ///
-    /// A broker applies only committed records. A later epoch at a lower offset therefore means that the copy ends with
-    /// uncommitted records, which a later leader has replaced.
+    /// A broker with a later epoch counts as newer even if its offset is lower. A broker applies only committed
+    /// records, so in that case the log ends with uncommitted records that a later leader has replaced.
     func newer(than end: OffsetAndEpoch) -> [(broker: BrokerID, end: OffsetAndEpoch)] {
         ends.filter { $0.value.epoch > end.epoch || $0.value.offset > end.offset }
             .sorted { ($0.value.offset, $1.key) > ($1.value.offset, $0.key) }
             .map { (broker: $0.key, end: $0.value) }
     }
 
-    /// Returns a description of each broker that states whether its metadata is newer than a copy of the metadata log
-    /// that ends at `end`.
+    /// Returns one description per broker, which states whether the broker's metadata is newer than `end`. `end` is the
+    /// end of the metadata log from which the quorum is recovered.
     func comparison(with end: OffsetAndEpoch) -> [String] {
         let newerBrokers = Set(newer(than: end).map(\.broker))
         return brokers.sorted().map { broker in

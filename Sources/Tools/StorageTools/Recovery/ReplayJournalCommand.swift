@@ -6,7 +6,8 @@ internal import Ports
 internal import ToolKit
 
 /// The command `martlet storage replay-journal`, which makes the log directories of a stopped node ready for Apache
-/// Kafka, and removes their guards (decision 0508). It works on each directory by itself.
+/// Kafka (decision 0508). It then removes each directory's *guard*, the subdirectory that keeps Kafka from starting.
+/// The command handles each log directory independently.
 struct ReplayJournalCommand {
     /// The flags of the `storage` tool that only this command accepts.
     static let flags = [
@@ -83,8 +84,8 @@ struct ReplayJournalCommand {
 }
 
 extension OfflineHandOver {
-    /// Creates the hand-over of the locked `directories`, which are the readable log directories of `node`. The
-    /// hand-over prints each removal of records.
+    /// Creates the procedure that makes `directories` ready for Apache Kafka. They are the readable log directories of
+    /// `node`, and must be locked. The procedure prints each removal of records.
     init(
         of directories: [(directory: LogDirectory, id: DirectoryID)], _ node: NodeConfiguration,
         _ host: ToolContext
@@ -111,7 +112,8 @@ extension OfflineHandOver.Outcome {
         }
     }
 
-    /// Returns the reason why the log directory at `path` is not ready, with a remedy. Returns nil if it is ready.
+    /// Returns the reason why the log directory at `path` is not ready for Apache Kafka, with a remedy. Returns nil if
+    /// the directory is ready.
     func problem(at path: String) -> String? {
         switch self {
         case .alreadyReady, .ready: nil

@@ -29,7 +29,8 @@ extension ToolContext {
         }
     }
 
-    /// Returns the client configuration for a `ClusterProbe`, whose default timeout is shorter than the client's.
+    /// Returns the client configuration for a `ClusterProbe`. Unless `--timeout-ms` is given, the operation timeout is
+    /// limited to the probe's default timeout.
     package func probeConfiguration(_ arguments: Arguments) throws(ToolFailure)
         -> ClientConfiguration
     {
@@ -71,7 +72,8 @@ extension ToolContext {
         do {
             try await diagnosticAdmin(configuration, arguments).close()
         } catch {
-            // Ignore the error if the probe has succeeded, because the probe waits longer for a slow server.
+            // Ignore the admin client's connection error if the cluster probe has succeeded. The probe waits longer for
+            // a slow server than the admin client does.
             guard case .snapshot(let snapshot) = await inspected else { throw error }
             return snapshot
         }

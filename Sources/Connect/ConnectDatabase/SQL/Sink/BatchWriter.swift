@@ -14,8 +14,9 @@ struct BatchWriter {
     private let records: [SinkRecord]
     private let writer: TableWriter
     private let reporter: (any ErrantRecordReporter)?
-    /// For each table and statement kind, the index of the latest record that the table has accepted in a trial write.
-    /// The next search for an accepted record begins at that index.
+    /// For each table and statement kind, the index of the latest record that the table has accepted in a trial write
+    /// (a write that is rolled back). After a rejection, the writer searches for a record that the table accepts, and
+    /// that search begins at this index.
     private var controlIndexes: [TableWriter.Target: Int] = [:]
 
     init(_ records: [SinkRecord], writer: TableWriter, reporter: (any ErrantRecordReporter)?) {
@@ -61,8 +62,8 @@ struct BatchWriter {
                     index, ConnectError(.failed, message(for: cause, at: index), remedy: remedy)
                 )
             }
-            // Write the rejected record again. Someone may have fixed the table between the rejection and the
-            // successful trial write of the later record.
+            // The table has accepted a later record in a trial write. Try the rejected record again, because someone
+            // may have fixed the table between the rejection and that trial write.
             guard let repeated = try rejection(of: index..<index + 1) else { return nil }
             cause = repeated
             try checkMayBelongToRecord(cause, at: index)
@@ -107,8 +108,9 @@ struct BatchWriter {
 }
 
 extension SQLError {
-    /// Returns true if the values of a single record may have caused this data error. Returns false for the errors that
-    /// are known to result from the state of the database, even if the table accepts other records.
+    /// Returns true if the values of a single record may have caused this data error. Some errors are known to result
+    /// from the state of the database, such as an exhausted sequence. For these errors, the result is false even if the
+    /// table accepts other records.
     fileprivate func mayBelongToRecord(in product: SQLProduct) -> Bool {
         func mentions(_ texts: String...) -> Bool {
             texts.contains { message.firstRange(of: $0) != nil }
@@ -121,7 +123,8 @@ extension SQLError {
         switch sqlState ?? "" {
         // A trigger has raised an error, a subquery has returned several rows, or a sequence is exhausted.
         case "P0001", "45000", "21000", "2200H": return false
-        // PostgreSQL also reports a full table and an imminent transaction ID wraparound as an exceeded limit.
+        // SQLSTATE 54000 means "program limit exceeded". PostgreSQL uses it for oversized values, but also for a full
+        // table and an imminent transaction ID wraparound, which the record has not caused.
         case "54000": return mentions("index row", "row is too big", "too long")
         case "23514": return !mentions("no partition of relation")
         // MariaDB's error 167 means that an AUTO_INCREMENT column is exhausted.

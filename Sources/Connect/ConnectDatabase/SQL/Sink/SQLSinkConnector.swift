@@ -37,8 +37,9 @@ final class SQLSinkConnector: VerifiableSink {
     }
 }
 
-/// The task of the SQL sink. The task commits each batch to the database before `put` returns. The exception is a
-/// rejected record whose cause is still unknown: that record and the records after it wait for the next batch.
+/// The task of the SQL sink. The task commits each batch to the database before `put` returns, with one exception. If
+/// the database rejects a record and the task cannot determine yet whether the record or the table is the cause, that
+/// record and the records after it wait for the next batch.
 final class SQLSinkTask: SinkTask {
     private let settings: SinkSettings
     private let context: any SinkTaskContext

@@ -19,8 +19,9 @@ extension TableWriter {
         return Target(table: settings.table(for: RecordShape(change)), action: change.action)
     }
 
-    /// Returns the change and the fields of a record, or nil if the sink ignores the record or if no table could accept
-    /// the record. The caller needs no error, because writing the record reports that error.
+    /// Returns the row change that a record describes, and the record's fields. Returns nil if the sink ignores the
+    /// record, or if the record is invalid for every table. This method discards the error for an invalid record,
+    /// because the sink gets the same error when it writes the record.
     private func validChange(for record: SinkRecord) -> (RowChange, [SinkField])? {
         do {
             guard let change = try reader.change(for: record) else { return nil }
@@ -50,7 +51,8 @@ extension TableWriter {
             (plan.operation == .insert || plan.operation == .upsert)
             && columns.indices.contains { columns[$0].isRequired && !written.contains($0) }
         if omitsRequiredColumn, error.isConstraintViolation(in: connection.product) { return true }
-        // Only PostgreSQL states whether an error comes from a trigger.
+        // Only PostgreSQL's errors show whether they come from a trigger. For other databases, check whether the table
+        // has any trigger.
         return try connection.product == .postgres
             ? error.isRaisedInFunction : connection.hasTrigger(on: table)
     }

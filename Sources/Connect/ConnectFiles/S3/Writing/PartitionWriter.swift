@@ -47,9 +47,10 @@ final class PartitionWriter {
             (self.startTime, lastOffset) = (startTime, first.source.offset)
         }
 
-        /// Counts a record that is stored with `schema`. A new schema restarts the count towards `flush.size`, so that
-        /// the objects after an ordinary schema change still contain `flush.size` records. If a record returns to a
-        /// schema that the batch has used before, all records of the batch count towards `flush.size`.
+        /// Adds a record that is stored with `schema` to the batch's record count. A schema that is new to the batch
+        /// restarts the count towards `flush.size`, so that the S3 objects after an ordinary schema change still
+        /// contain `flush.size` records. If a record switches back to a schema that the batch has used before, all
+        /// records of the batch count towards `flush.size` again.
         func count(_ record: SinkRecord, storedWith schema: Schema?) {
             let isLatest = schemas.last == .some(record.record.value.schema)
             if !isLatest, schemas.contains(schema) {
@@ -75,8 +76,9 @@ final class PartitionWriter {
     private let policy: RotationPolicy
     private var journal: RotationJournal?
     private var generation: PartitionGeneration
-    /// True once the writer has checked whether the partition has reused its offsets, which would begin a new
-    /// `generation`. The check covers the records from the offset `boundary` on.
+    /// True once the writer has checked whether the partition has reused its offsets, for example because the topic was
+    /// recreated. Reused offsets begin a new `generation` of object keys. The writer repeats the check if it receives a
+    /// record with an offset below `boundary`.
     private var isGenerationChecked = false
     private var batch: OpenBatch?
     /// The first offset of the open batch or, if no batch is open, the offset that follows the last batch.
@@ -200,7 +202,8 @@ final class PartitionWriter {
         var result = record
         result.source.record.value = value
         do { result.value = try layout.encode(result.source.record) } catch {
-            // The format may reject the converted value, although the format has accepted the original value.
+            // The output format may reject the value after the schema conversion, although it accepted the original
+            // value. The record then keeps its own schema.
             guard error.kind == .data else { throw error }
             return nil
         }

@@ -10,7 +10,8 @@ final class JSONLayout {
     let fields: [(prefix: SharedBytes, layout: JSONLayout)]
     let key: JSONLayout?
     let element: JSONLayout?
-    /// A cache for `hasFields`: the latest schema instance, other than `schema`, that had the same fields.
+    /// A cache for `hasFields(of:)`. The value is the most recent schema object that was found to have the same fields
+    /// as `schema` without being the same object.
     private var latestMatch: Schema?
 
     init(_ schema: Schema, envelope: [UInt8] = []) {

@@ -39,7 +39,8 @@ struct JSONPath: Sendable {
 
     var steps: [Step]
 
-    /// Returns the selected values, or nil if the value lacks a field that the path or a comparison needs.
+    /// Returns the values that this path selects from `root`. Returns nil if `root` lacks a field that the path or a
+    /// filter comparison refers to.
     func select(from root: Value) throws(ConnectError) -> [Value]? {
         var values = [root]
         for step in steps {

@@ -50,7 +50,7 @@ actor BrokerMonitor {
         let response: CachedValue<Result<ClusterDescription, ClientError>>
     }
 
-    /// How long a broker may take to respond before it counts as unverified.
+    /// How long the console waits for a broker's response. After this time, the broker's state is `unverified`.
     private static let timeout = Duration.milliseconds(2_500)
     /// How long the previous response is used while the next request is in flight.
     private static let responseAgeMax = Duration.seconds(4)

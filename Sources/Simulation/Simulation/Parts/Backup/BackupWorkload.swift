@@ -12,16 +12,16 @@ internal import SimulatedIO
 final class BackupWorkload: SwarmPart, @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
-    /// The number of restore points that are checked, besides the last restore point, if the run also tests other
-    /// features.
+    /// The maximum number of restore points that are checked in addition to the last restore point. The limit applies
+    /// only if the run also tests features other than the backup.
     private static let samplesMax = 6
     private static let timeout = Duration.seconds(120)
     private static let restoreDirectory = "/restored"
 
     private let cluster: SimulatedCluster
     private let selection: SwarmSelection
-    /// The factor by which transfers and restore points are less frequent. It is above 1 if the run also tests other
-    /// features.
+    /// The factor by which the intervals between bank transfers and between restore points are lengthened. The factor
+    /// is above 1 if the run also tests features other than the backup.
     private let slowdown: Int
     private let admin: SimulatedAdmin
     private let store: SimulatedObjectStore
@@ -168,14 +168,15 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
     private func observeStoreAndDelayRequests() {
         var written: Set<String> = []
         store.onChange = { [unowned self] key, _ in
-            // Objects must never be rewritten. End pointers are exempt, because the backup deletes each end pointer
-            // after it has written a newer end pointer.
+            // The backup must never change an object that it has written. End pointers, the small objects that name the
+            // newest restore point, are exempt, because the backup deletes each end pointer after it has written a
+            // newer end pointer.
             if ObjectName(endPointerKey: key) == nil, !written.insert(key).inserted {
                 report("objectsAreImmutable: \(key) changed")
             }
         }
-        // A delayed request prolongs a reading of the high watermarks, so that whole transactions can run during the
-        // reading.
+        // Delay some of the backup's requests. The backup then takes longer to read the high watermarks of all
+        // partitions, so whole transactions can begin and end in the meantime.
         let otherObserver = cluster.network.onRequestSent
         cluster.network.onRequestSent = { [unowned self] bytes, connection in
             otherObserver?(bytes, connection)
@@ -236,8 +237,8 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
         for (node, snapshot) in zip(cluster.nodes, snapshots) { node.restoreDisk(from: snapshot) }
         bank.acknowledged = acknowledged
         bank.start()
-        // Sometimes pause the backup, so that the new logs grow beyond the backed-up offsets before the backup reads
-        // them again.
+        // Sometimes pause the backup. The logs of the rolled-back cluster can then grow beyond the backed-up offsets
+        // before the backup reads these logs again.
         let (isPaused, isKilled) = (cluster.randomInt(0...3) > 0, cluster.randomInt(0...1) == 0)
         if isPaused { for backup in backups { backup.pause() } }
         healAndWait()

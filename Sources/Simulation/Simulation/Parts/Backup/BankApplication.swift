@@ -32,8 +32,8 @@ package final class BankApplication: @unchecked Sendable {
     package var transferCount = 0
     /// The number in the name of the first transactional producer (teller).
     package var firstTeller = 0
-    /// If true, some transactions stay open for longer than the backup or the mirror searches for consistent end
-    /// offsets.
+    /// If true, some transactions stay open for a long time. They outlast the time that the backup or the mirror spends
+    /// searching for transactionally consistent end offsets.
     package var hasLongTransfers = false
     /// If true, the exactly-once consumer (the auditor) pauses after each transaction, and commits offsets that lie
     /// inside batches.

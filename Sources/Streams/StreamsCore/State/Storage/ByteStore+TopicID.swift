@@ -1,5 +1,5 @@
-// The compiler specializes generics only if Model is a public import, which needs `@usableFromInline`
-// (docs/design/streams.md).
+// The compiler specializes generic code only if the module `Model` is imported publicly. The `@usableFromInline`
+// attribute below keeps this import public (docs/design/streams.md).
 public import Model
 
 extension ByteStore {

@@ -67,8 +67,8 @@ struct ClusterObserver {
                 cluster.topics[topic]?.replicaCounts[index] = move.target.count
             }
         } catch .rejected(.clusterAuthorizationFailed, _) {
-            // Ignore the denial. A client without this permission cannot change a replication factor either, so a wrong
-            // replica count does no harm.
+            // Ignore the authorization failure. A client that may not list reassignments cannot change a replication
+            // factor either, so a wrong replica count does no harm.
         } catch {
             throw ToolFailure(error)
         }

@@ -19,8 +19,8 @@ extension ResourceChange.Edit<String> {
 }
 
 extension Admin {
-    /// Sends the changes of the kind `alterConfigs` in one request. The change of a topic that the response rejects is
-    /// then sent alone, which retries a retriable error and throws any other error.
+    /// Sends all `alterConfigs` changes in one request. If the response has an error for a topic, this method sends
+    /// that topic's change again in a separate call, which retries after a retriable error and throws any other error.
     func alterTopicConfigs(_ changes: [ResourceChange], validateOnly: Bool)
         async throws(ClientError)
     {
@@ -55,8 +55,8 @@ extension ResourceChange {
     /// request.
     private static let assumedPartitions = 10
 
-    /// The estimated number of metadata records that this change adds to a batched request, or nil if the change needs
-    /// a request of its own.
+    /// The estimated number of metadata records that the controller writes for this change, which limits how many
+    /// changes share one request. The value is nil if the change needs a request of its own.
     private var batchRecords: Int? {
         switch self {
         case .createTopic(let topic):

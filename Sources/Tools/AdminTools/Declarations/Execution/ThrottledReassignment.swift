@@ -5,9 +5,9 @@ internal import ToolKit
 
 /// The reassignment that changes replication factors under a throttle (KIP-73), and then removes the throttle.
 ///
-/// The tool records the throttled brokers in the topics' configs (`ThrottleMark`) before it sets any throttle rate, and
-/// removes that record only after the rates. If a run is interrupted at any point, the next run can therefore find and
-/// remove the throttle.
+/// Before the tool sets any throttle rate, it stores the list of throttled brokers in the topics' configs
+/// (`ThrottleMark`). The tool removes that list only after it has removed the rates. If a run is interrupted at any
+/// point, the next run can therefore find and remove the throttle.
 struct ThrottledReassignment {
     private static let rateKeys = [
         ReassignmentThrottler.leaderRate, ReassignmentThrottler.followerRate,

@@ -65,7 +65,7 @@ struct StrimziWriter {
         let configs = topic.declarableOverrides
         if !configs.isEmpty { lines.append("  config:") }
         for (key, value) in configs.sorted(by: { $0.key < $1.key }) {
-            // Some YAML tools round a number of more than 53 bits, so only small numbers have no quotes.
+            // Some YAML tools round a number of more than 53 bits, so write only smaller integers without quotes.
             let isNumber = Int(value).map { String($0) == value && $0.magnitude < 1 << 53 } ?? false
             lines.append("    \(quote(key)): \(isNumber ? value : quote(value))")
         }

@@ -65,7 +65,8 @@ struct DeclaredTopic: Equatable, Sendable {
     var replicas: Declared<Int>?
     var configs: [String: Declared<String>] = [:]
 
-    /// Returns the line of the config that a broker's error message names, or else the line of the resource.
+    /// Returns the place in the resource file to which a broker's error message refers. The result is the line of the
+    /// config that the message mentions, or the line of the topic's resource if the message mentions no config.
     func location(ofError message: String) -> FileLocation {
         let named = configs.keys.filter { message.contains($0) }
         return named.max { ($0.count, $0) < ($1.count, $1) }.flatMap { configs[$0]?.location }
@@ -97,8 +98,8 @@ struct DeclaredUser: Equatable, Sendable {
     /// The SCRAM-SHA-512 login of a user.
     struct Login: Equatable, Sendable {
         let secret: Declared<SecretReference>
-        /// True if the resource names a Secret, which must then provide the password. Otherwise Strimzi would generate
-        /// the user's password.
+        /// True if the `KafkaUser` resource names a Secret for the password, so that a missing password is an error. If
+        /// the resource names no Secret, Strimzi would generate the password.
         let isPasswordRequired: Bool
         var password: DeclaredPassword?
     }
@@ -122,8 +123,8 @@ struct Declarations: Equatable, Sendable {
     /// The topics and users that a Strimzi annotation marks as unmanaged. The tool neither changes nor deletes them.
     var unmanagedTopics: Set<Identifier> = []
     var unmanagedUsers: Set<Identifier> = []
-    /// The values of the label `strimzi.io/cluster` that occur in the resources. Empty if the user has selected one
-    /// value.
+    /// The values of the label `strimzi.io/cluster` that occur in the resources. The set is empty if the user has
+    /// selected a cluster with `--strimzi-cluster`.
     var clusterLabels: Set<String> = []
     /// The cluster IDs that the resources declare. The target cluster must have the declared ID.
     var clusterIDs: [Declared<String>] = []

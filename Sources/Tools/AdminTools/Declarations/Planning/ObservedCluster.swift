@@ -17,13 +17,15 @@ struct ObservedCluster: Sendable {
         /// The replication factor, or nil if the partitions have different numbers of replicas.
         var replicationFactor: Int? { Set(replicaCounts).count == 1 ? replicaCounts.first : nil }
 
-        /// The configs with which a mirror's switch has made the topic read-only. They are never changed.
+        /// The names of the configs that keep this topic read-only because of a planned switch to a mirror cluster. The
+        /// list is empty if there is no such switch. `martlet apply` never changes these configs.
         var fenceKeys: [String] {
             SwitchFence { effectiveConfigs[$0] } == nil ? [] : SwitchFence.configNames
         }
 
-        /// The overrides without the state of a reassignment, a restore or a switch. Only these overrides are exported
-        /// or pruned.
+        /// The configs that are set on the topic, except for the configs that store the state of a reassignment, a
+        /// restore or a switch to a mirror cluster. `martlet export` and `martlet apply --prune` consider only these
+        /// remaining configs.
         var declarableOverrides: [String: String] {
             let stateKeys = ThrottleMark.listKeys + fenceKeys
             return overrides.filter {
@@ -47,6 +49,6 @@ struct ObservedCluster: Sendable {
     var supportsCIDRAcls = false
     /// The brokers and their replicas. Nil unless a topic's replication factor differs from its declared value.
     var layout: ClusterLayout?
-    /// The ACLs, quotas and credentials that a `KafkaUser` cannot declare, as descriptions.
+    /// A description of each ACL, quota and credential in the cluster that a `KafkaUser` resource cannot express.
     var undeclarable: [String] = []
 }

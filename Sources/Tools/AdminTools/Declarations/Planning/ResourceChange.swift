@@ -30,9 +30,9 @@ enum ResourceChange: Equatable, Sendable {
 
     /// The rank of this change in the order of execution. Changes with lower values run first.
     ///
-    /// Replicas are added before `min.insync.replicas` rises, and are removed after that config is lowered. New
-    /// partitions take the new replication factor. A new ACL exists before the ACL that it replaces is deleted. Users
-    /// change last, because a new password or ACL can lock out this client.
+    /// Replicas are added before `min.insync.replicas` is raised, and are removed after that config is lowered.
+    /// Partitions are added after these steps, so that they get the new replication factor. A new ACL is created before
+    /// the ACL that it replaces is deleted. Users change last, because a new password or ACL can lock out this client.
     var phase: Int {
         switch self {
         case .createTopic: 0
@@ -108,7 +108,7 @@ struct ResourcePlan: Sendable {
 
 /// The topics, users and settings that `martlet apply --prune` may delete if the resource files do not declare them.
 struct PruneScope: Equatable, Sendable {
-    /// The prefixes of the topics and users to delete. The empty prefix matches every name.
+    /// The name prefixes of the undeclared topics and users that may be deleted. The empty prefix matches every name.
     var topicPrefixes: [Identifier] = []
     var userPrefixes: [Identifier] = []
     /// True to delete the undeclared configs, ACLs, quotas and passwords of declared topics and users.

@@ -106,7 +106,7 @@ extension ResourcePlanner {
             risks: ConfigRisks.risks(of: edits, effective: observed.effectiveConfigs))
     }
 
-    /// Returns a value in the form that brokers return, such as `0.1` for `0.10`.
+    /// Returns the value of the topic config `key` in the form that brokers return, such as `0.1` for `0.10`.
     private static func canonical(_ value: String, of key: String) -> String {
         SettingTables.topic(key)?.kind.canonical(value) ?? value
     }
@@ -124,8 +124,8 @@ extension ResourcePlanner {
         }
     }
 
-    /// Plans the reassignments for the topics whose replication factor changes. The balancer's planner places the
-    /// replicas, and considers racks and free disk space.
+    /// Plans the reassignments for the topics whose replication factor changes. The replicas are placed with the same
+    /// algorithm that the partition balancer uses, which considers racks and free disk space.
     private mutating func planReplicationFactors(_ topics: [DeclaredTopic]) {
         guard var layout = cluster.layout else { return }
         let indexes = Dictionary(grouping: layout.partitions.indices) {
@@ -166,8 +166,8 @@ extension ResourcePlanner {
         }
     }
 
-    /// The limit on the length of a topic's list of throttled replicas. A config value has at most 32,767 bytes, and
-    /// the rest is reserved for the `ThrottleMark`.
+    /// The maximum length in bytes of a topic's list of throttled replicas. A config value has at most 32,767 bytes.
+    /// The remaining bytes are reserved for the entries that name the throttled brokers (`ThrottleMark`).
     private static let throttleListBytesMax = 30_000
 
     private mutating func addReassignment(

@@ -10,8 +10,8 @@ enum ThrottleMark {
     static let listKeys = [ReassignmentThrottler.leaders, ReassignmentThrottler.followers]
     private static let prefix = "\(Int32.max):"
 
-    /// Returns the entries for a list of throttled replicas that record `brokers`. A final entry with an impossible
-    /// broker ID ensures that the result is never empty.
+    /// Encodes the IDs of `brokers` as special entries for a topic's list of throttled replicas. A final entry with an
+    /// impossible broker ID ensures that the result is never empty.
     static func entries(for brokers: [BrokerID]) -> String {
         (brokers.map(\.rawValue) + [Int32.max]).map { "\(prefix)\($0)" }.joined(separator: ",")
     }
