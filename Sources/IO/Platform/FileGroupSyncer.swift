@@ -1,5 +1,6 @@
 internal import CPlatform
 internal import Glibc
+internal import Model
 internal import Ports
 internal import Synchronization
 
@@ -14,11 +15,12 @@ final class FileGroupSyncer: Sendable {
     /// reports no write errors. Files are then synced individually.
     private let root: (descriptor: Int32, device: UInt64)?
     private let threads: WorkerPool
-    /// The number of dirty files that need no sync yet, because the journal has their data.
+    /// The number of logs that wait for a background flush. They need no sync yet, because the journal has their data.
     let deferredFiles = Atomic(0)
     /// The result of the latest `syncfs`. A failure is permanent, because the failed write may belong to a file of a
     /// later group, and the kernel does not report that write again.
     private let syncfsResult = Mutex<Int64>(0)
+    private let metadataPace = Mutex(MetadataWriteBackPace())
 
     /// True if this syncer may use `syncfs` for a large group.
     var canUseSyncfs: Bool { root != nil }
@@ -101,10 +103,7 @@ final class FileGroupSyncer: Sendable {
                 deferredCount: deferredFiles.load(ordering: .relaxed),
                 dirtyBytes: martlet_dirty_bytes)
         else { return syncEach(files, paths, progress) }
-        let result = syncfsResult.withLock { result in
-            if result >= 0 { result = Int64(martlet_syncfs(root.descriptor)) }
-            return result
-        }
+        let result = syncFileSystem(root.descriptor)
         let ofFiles = files.map { file in
             // `syncfs` does not cover files on another device or other `File` implementations.
             guard let ours = file as? LinuxFile, ours.device == root.device else {
@@ -117,6 +116,27 @@ final class FileGroupSyncer: Sendable {
                 ? Self.failure(of: path) : failure(in: result)
         }
         return (ofFiles, ofPaths)
+    }
+
+    /// Calls `syncfs` and returns its result, or returns the failure of an earlier call.
+    @discardableResult
+    private func syncFileSystem(_ descriptor: Int32) -> Int64 {
+        syncfsResult.withLock { result in
+            if result >= 0 { result = Int64(martlet_syncfs(descriptor)) }
+            return result
+        }
+    }
+
+    /// Writes the file system's dirty metadata if `MetadataWriteBackPace` requires that after the syncs of `requests`.
+    /// No record depends on this write. If `syncfs` fails, the next large group of files reports the stored failure.
+    func writeMetadataIfDue(after requests: [FlushQueue.Request]) {
+        guard let root else { return }
+        let count = requests.reduce(0) { $0 + $1.files.count + $1.paths.count }
+        let (busyLogs, start) = (deferredFiles.load(ordering: .relaxed), SystemClock.monotonic())
+        guard metadataPace.withLock({ $0.recordSyncs(count, busyLogs: busyLogs, now: start) })
+        else { return }
+        if martlet_dirty_bytes() <= Self.dirtyBytesMax { syncFileSystem(root.descriptor) }
+        metadataPace.withLock { $0.portionEnded(since: start, now: SystemClock.monotonic()) }
     }
 
     /// Whether the path exists on a different device. Returns false for a missing path.

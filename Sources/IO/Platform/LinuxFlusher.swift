@@ -78,6 +78,7 @@ public final class LinuxFlusher: Flusher {
             let completion = request.completion
             request.loop.post { completion(failure) }
         }
+        group.writeMetadataIfDue(after: batch.requests)
         guard let work = batch.work else { return }
         progress.syncCompleted()
         queue.withLock { $0.markSyncsComplete() }

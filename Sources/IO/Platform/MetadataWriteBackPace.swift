@@ -1,0 +1,34 @@
+internal import Model
+
+/// The schedule on which a flusher calls `syncfs` to write the file system's own metadata in small portions.
+///
+/// After an fsync, a file's changed metadata is durable in the file system's journal, but the extent, inode and
+/// directory blocks themselves are still dirty. Linux writes all of these blocks in one burst every 30 seconds. With
+/// 1,000 busy logs, that burst stalls a disk that allows 3,000 writes per second for half a second or more.
+struct MetadataWriteBackPace {
+    /// The number of logs waiting for a flush from which the kernel's burst is large enough to delay acknowledgements.
+    static let busyLogsMin = 128
+    /// The number of fsyncs between two `syncfs` calls. Each fsync leaves about one dirty metadata block.
+    static let syncsPerPortion = 128
+    /// The pause after a `syncfs` call, as a multiple of the call's duration. The call also writes the dirty pages of
+    /// other files, such as the segments of topics without syncs. The pause limits the disk time that these writes take.
+    static let pauseFactor = 10
+
+    private var syncCount = 0
+    private var pauseEnd = Instant.zero
+
+    /// Records that `count` files and directories were synced. Returns true if a `syncfs` call is due.
+    /// The caller must then call `portionEnded`, even if the caller skips the `syncfs` call.
+    mutating func recordSyncs(_ count: Int, busyLogs: Int, now: Instant) -> Bool {
+        syncCount += count
+        guard busyLogs >= Self.busyLogsMin, syncCount >= Self.syncsPerPortion, now >= pauseEnd
+        else { return false }
+        (syncCount, pauseEnd) = (0, .distantFuture)
+        return true
+    }
+
+    /// Starts the pause after a `syncfs` call that ran from `start` until `now`.
+    mutating func portionEnded(since start: Instant, now: Instant) {
+        pauseEnd = now + (now - start) * Self.pauseFactor
+    }
+}
