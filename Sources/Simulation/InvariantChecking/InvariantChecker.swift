@@ -102,8 +102,7 @@ public final class InvariantChecker {
     /// Checks only `rules` from now on. A run calls this method before a fault that loses committed changes.
     package func checkOnly(_ rules: Set<Invariant>) { violationLog.checkedRules = rules }
 
-    /// Ends the replication checks of a topic that a cluster mirror is about to manage. These checks do not allow the
-    /// removal of committed records, but a failover and a failback both remove such records.
+    /// Ends the replication checks of a mirrored topic, because a failover or a failback removes committed records.
     package func stopChecking(topic: Identifier) {
         uncheckedTopics.insert(topic)
         for track in partitions.partitionStates.values where track.name.topic == topic {
