@@ -132,6 +132,8 @@ class ThreeReplicas(MissingSegmentsCase):
         self.create("orders", "2:3:4")
         committed = self.write_transactions()
         self.wait_for_isr("orders", 3)
+        for replica in node, intact:
+            replica.wait_for_write_back()
         whole = wait("replication", lambda: contents(node) == contents(intact) and contents(node))
         library = os.path.join(self.cluster.directory, "slow_calls.so")
         source = os.path.join(TEST_PROGRAMS, "slow_calls.c")
