@@ -14,9 +14,9 @@ public struct ClientStateMachine {
     let configuration: ClientConfiguration
     var network: NetworkClient
     var metadata: MetadataCache
-    /// The server to which the client sent its last Metadata request, or nil if that request has received a response. A
-    /// retry prefers another server, because a leader that is isolated from the cluster closes connections to make
-    /// clients use other brokers (docs/design/replication.md).
+    /// The server to which the client sent its last Metadata request, or nil if that request has received a response.
+    /// If the request fails, the retry prefers another server. The reason is that a leader that is isolated from the
+    /// cluster deliberately closes its connections, so that clients move to other brokers (docs/design/replication.md).
     private var pendingMetadataServer: ServerAddress?
     var calls: PendingCallTable
     var producer: ProducerStateMachine?

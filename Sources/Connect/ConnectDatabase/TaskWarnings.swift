@@ -21,7 +21,8 @@ package final class TaskWarnings {
     /// The number of calls of `removeAll`. A caller that sets a warning only once uses this count to detect that it
     /// must set the warning again.
     package private(set) var removalCount = 0
-    /// A function that receives the kind and the subject of each warning that is set, even if the warning is not new.
+    /// A function that is called whenever the task sets a warning, even if the same warning is already set. The
+    /// function receives the kind of the warning and its subject, such as a table name.
     package var onWarning: ((_ event: String, _ subject: String) -> Void)?
     /// A function that is called whenever a change event has null or a substitute instead of a column's real value. The
     /// function is called even if the settings suppress the warning. `cause` returns an explanation for the user,

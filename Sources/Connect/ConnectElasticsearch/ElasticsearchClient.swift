@@ -63,9 +63,9 @@ struct ElasticsearchClient {
         return request
     }
 
-    /// Sends the bulk operations of `records`, and returns one result for each operation. If a different document
-    /// already has the ID that consists of a record's topic, partition and offset, this method writes the record under
-    /// a unique ID instead.
+    /// Sends the bulk operations of `records`, and returns one result for each operation. A document ID that consists
+    /// of a record's topic, partition and offset may already belong to a different document. In that case, this method
+    /// writes the record again, with the record's fingerprint appended to the ID.
     ///
     /// - Parameter body: The concatenated `ndjsonLines` of the operations.
     mutating func write(_ operations: [BulkOperation], of records: [SinkRecord], body: String)

@@ -5,8 +5,8 @@ internal import ConnectVerification
 internal import SQLClient
 
 /// The reader of MySQL and MariaDB tables for the comparison of each captured table with its topic. The reader uses one
-/// unordered query for each table, and does not share the sorting and paging code of snapshots. If a bug in that code
-/// makes a snapshot skip rows, the comparison therefore still reads these rows.
+/// unordered query for each table, and deliberately does not share the sorting and paging code of snapshots. If a bug
+/// in the snapshot code skips rows, the comparison still reads these rows and can detect that the topic lacks them.
 final class MySQLTableReader: CapturedTableReader {
     private static let lockWaitTimeoutError = 1205
 
@@ -26,7 +26,8 @@ final class MySQLTableReader: CapturedTableReader {
     init(_ settings: MySQLSettings, context: any ConnectorContext) throws(ConnectError) {
         let writer = BinlogEventWriter(settings)
         (self.settings, self.context, self.writer) = (settings, context, writer)
-        // Do not log the warnings about columns, because the running task already reports them.
+        // Discard the warnings about columns that this reader causes, because the connector's running task already
+        // reports the same warnings.
         let warnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
         lostValues = LostValues(reportedTo: warnings)
         let history = try SchemaHistory(settings, context: context)
@@ -104,8 +105,8 @@ final class MySQLTableReader: CapturedTableReader {
         return connection
     }
 
-    /// Starts a query that scans a table. Then calls `body` with the scan, and with the value of the `source` field for
-    /// the table's change events.
+    /// Starts a query that scans a table, and calls `body` with the running scan. The second argument of `body` is the
+    /// value for the `source` field of the change events that are built from the scanned rows.
     private func withScan<Result>(
         of name: String, suffix: String, _ body: (TableScan, _ origin: Value) throws -> Result
     ) throws(ConnectError) -> Result {

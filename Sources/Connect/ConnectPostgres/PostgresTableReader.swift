@@ -5,8 +5,8 @@ internal import ConnectVerification
 internal import SQLClient
 
 /// The reader of PostgreSQL tables for the comparison of each captured table with its topic. The reader uses one
-/// unordered query for each table, without the sorting and paging of snapshots. A bug in the sorting or paging
-/// therefore cannot hide the same rows from the comparison.
+/// unordered query for each table, and does not sort or page as a snapshot does. If a bug in the sorting or paging
+/// makes a snapshot miss rows, the comparison therefore still finds these rows.
 final class PostgresTableReader: CapturedTableReader {
     private typealias Keys = PostgresKeys
 

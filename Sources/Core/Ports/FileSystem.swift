@@ -195,9 +195,10 @@ public protocol Flusher: AnyObject, Sendable {
     /// in order, after all previously requested syncs.
     func perform(_ work: @escaping @Sendable () -> Void)
 
-    /// The time since which the pending fsyncs have made no progress, or nil if no fsync is pending. The value is the
-    /// start time of the oldest running fsync. If other blocking work of the flusher delays the queued fsyncs, the
-    /// value is the time at which that work started or last completed an fsync of its own. Thread-safe.
+    /// The time since which the pending fsyncs have made no progress, or nil if no fsync is pending. Normally, the
+    /// value is the start time of the oldest running fsync. The flusher also runs other blocking jobs. If the queued
+    /// fsyncs are waiting for such a job, the value is the time at which that job started, or at which the job last
+    /// completed an fsync. Thread-safe.
     var busySince: Instant? { get }
 
     /// Adds `count`, which may be negative, to the number of unsynced files whose data is already durable in the

@@ -1,10 +1,11 @@
 public import Model
 
-/// The scheduler of a flusher, which tracks queued and running sync requests (docs/design/storage.md).
+/// The scheduler of a flusher, which is the component that runs fsyncs in the background. The scheduler tracks the
+/// queued and the running sync requests (docs/design/storage.md).
 ///
-/// All queued requests start together as one batch. A batch starts immediately if the limit on concurrent syncs
-/// permits, and otherwise when enough running batches have finished. A request on an idle disk thus waits for a single
-/// sync, while batches grow on a busy disk.
+/// All queued requests start together as one *sync batch*. A sync batch starts immediately if the limit on concurrent
+/// syncs permits, and otherwise when enough running sync batches have finished. On an idle disk, a request therefore
+/// waits for only one sync. On a busy disk, more requests share each sync batch.
 public struct FlushQueue: Sendable {
     /// The maximum number of concurrent file and directory syncs. A sync batch runs alone if it exceeds this limit or
     /// includes other blocking work.
@@ -26,7 +27,8 @@ public struct FlushQueue: Sendable {
         public let work: (@Sendable () -> Void)?
         /// The number of files and directories to sync, including duplicates.
         fileprivate let count: Int
-        /// True until the sync requests are complete.
+        /// True until all fsyncs of this sync batch are complete. The batch may then still be running other blocking
+        /// work.
         fileprivate var isSyncing: Bool
         /// The time at which the batch started, or at which it last completed an fsync.
         fileprivate var lastProgress: Instant
@@ -41,11 +43,13 @@ public struct FlushQueue: Sendable {
 
     public init() {}
 
-    /// The earliest time at which one of the syncing batches last made progress, or nil if no batch is syncing.
+    /// The time since which the longest-stalled group of running fsyncs (`SyncBatch`) has made no progress, or nil if
+    /// no fsync is running.
     public var busySince: Instant? { running.filter(\.isSyncing).map(\.lastProgress).min() }
 
-    /// The time of the last progress of the running batch that the pending syncs wait for, or nil if no sync is
-    /// pending. That batch may be syncing files or running other blocking work.
+    /// The time since which the pending sync requests have been waiting without progress, or nil if no request is
+    /// pending. The value is the time of the last progress of the running `SyncBatch` that delays the requests. That
+    /// `SyncBatch` may be syncing files or running other blocking work.
     public var blockedSince: Instant? {
         busySince ?? (requests.isEmpty ? nil : running.first?.lastProgress)
     }
@@ -78,9 +82,9 @@ public struct FlushQueue: Sendable {
         return batch
     }
 
-    /// Records that `batch` has completed an fsync, either for a sync request or as part of other blocking work that
-    /// the batch runs. A batch can run several fsyncs in sequence, and their total time must not count as one stalled
-    /// sync.
+    /// Records that the sync batch `batch` has completed an fsync, either for a sync request or as part of other
+    /// blocking work. A sync batch can run several fsyncs in sequence. Without this call, their total time would look
+    /// like one stalled fsync.
     public mutating func recordProgress(of batch: SyncBatch, at now: Instant) {
         guard let index = running.firstIndex(where: { $0.number == batch.number }) else { return }
         running[index].lastProgress = max(running[index].lastProgress, now)

@@ -67,8 +67,9 @@ public protocol IdentityProvider: AnyObject, Sendable {
     func checkAllowed(oauthURL url: String) throws(LoginError)
 }
 
-/// The destination of a process's warnings about credentials that could not be renewed. A client without a logger
-/// reports its rejected key store or trust store to its `IdentityProvider` if the provider adopts this protocol.
+/// The destination of a process's warnings about credentials that could not be renewed. Some Kafka clients have no
+/// logger. If such a client cannot reload its key store or trust store, the client reports the failure to its
+/// `IdentityProvider`, provided that the provider adopts this protocol.
 public protocol RenewalFailureReporter: Sendable {
     /// Logs that a client keeps its previous credentials because their renewal has failed. Thread-safe.
     func reportRenewalFailure(_ cause: String)

@@ -7,8 +7,9 @@
 public struct RenewalWatch: Sendable {
     /// The time between two checks of the files.
     public static let checkInterval = Duration.seconds(2)
-    /// The number of checks after which rejected files are loaded again. A certificate can become valid in the
-    /// meantime. If the files are still invalid, the repeated rejection keeps the problem in the node's health report.
+    /// The number of periodic checks after which credential files that were rejected as invalid are loaded again, even
+    /// if they have not changed. A certificate can become valid in the meantime. If the files are still invalid, the
+    /// repeated rejection keeps the problem in the node's health report.
     private static let checksPerRejection = 10
 
     /// The hash of the credential files' contents at the last check, or nil if the files could not be read.

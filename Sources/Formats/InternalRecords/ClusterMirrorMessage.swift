@@ -15,13 +15,13 @@ public enum MirrorPhase: Int8, CaseIterable, Sendable {
     /// The destination's leaders search for the offset at which their logs diverge from the source cluster's logs. No
     /// record is removed yet.
     case logAlignment = 1
-    /// The replicas truncate their logs at the offset at which they diverge from the source, and set the removed
-    /// records aside.
+    /// The destination's replicas truncate their logs at the offset at which the logs diverge from the source cluster's
+    /// logs. The replicas keep a copy of the removed records for an operator.
     case logTruncation = 2
     case mirroring = 3
     case paused = 4
-    /// A planned switch to the destination cluster is in progress. The mirror makes the source topic read-only, and
-    /// copies the remaining records.
+    /// A planned switchover from the source cluster to the destination cluster is in progress. The mirror makes the
+    /// source topic read-only, and copies the remaining records.
     case switching = 5
     /// The failover is in progress. The replicas truncate their logs to a transactionally consistent set of end
     /// offsets. The group coordinators commit the consumer group offsets that match these end offsets.
@@ -44,7 +44,7 @@ public enum MirrorPhase: Int8, CaseIterable, Sendable {
         }
     }
 
-    /// True if the leaders copy records from the source.
+    /// True if, in this phase, the partition leaders of the destination cluster copy records from the source cluster.
     public var isCopying: Bool { self == .mirroring || self == .switching }
 
     /// True if the failover has begun or is complete. The topic then no longer depends on the source.
@@ -76,8 +76,8 @@ public enum FailoverChoice: Int8, Sendable {
     /// The logs are truncated to transactionally consistent end offsets, so every transaction is either complete or
     /// absent.
     case exact = 1
-    /// The logs keep all mirrored records, and the open transactions are aborted. The destination may then have only a
-    /// part of a transaction.
+    /// The failover keeps all mirrored records, and aborts the open transactions. The destination cluster may then have
+    /// only a part of a transaction.
     case keepCopied = 2
 }
 
@@ -96,8 +96,8 @@ extension ClusterMirrorChangeResult: ClusterMirrorMessage {}
 extension ClusterMirrorCommand: ClusterMirrorMessage {}
 extension ClusterMirrorResult: ClusterMirrorMessage {}
 
-/// Both a mirror query and a mirror command are sent as a tagged field of a DescribeCluster request. The query and its
-/// response therefore need a different tag than the command.
+/// A mirror query and a mirror command are both sent as a tagged field of a DescribeCluster request. To tell the two
+/// apart, the query and its response have a different tag than the command.
 extension ClusterMirrorQuery: ExtensionMessage {
     public static var tag: UInt32 { 0x4da1 }
 }
@@ -138,7 +138,8 @@ public enum SwitchFence: String, Sendable {
 }
 
 extension MirroredTopicState: ClusterMirrorMessage {
-    /// The phase of the topic. An unknown code counts as `failed`, which keeps the topic read-only.
+    /// The mirroring phase of the topic. If this version of Martlet does not know `phaseCode`, the phase is `failed`,
+    /// which keeps the topic read-only.
     public var phase: MirrorPhase {
         get { MirrorPhase(rawValue: phaseCode) ?? .failed }
         set { phaseCode = newValue.rawValue }
@@ -162,8 +163,9 @@ extension MirroredTopicState.PartitionCut {
     /// whose offsets have this value.
     public static let unlimited: Int64 = 1 << 62
 
-    /// True while a failback, which mirrors records back to the original cluster, has not yet found the offset at which
-    /// this log diverges from the source's log. Until then, the log is not truncated and contains no mirrored records.
+    /// True while this log still has only its own records during a failback. A failback mirrors records back to the
+    /// original cluster, and must first find the offset at which this log diverges from the source's log. Until that
+    /// offset is known, the log is not truncated and receives no mirrored records.
     public var keepsOwnRecords: Bool { endOffset == Self.unlimited }
 }
 
@@ -197,8 +199,8 @@ extension ClusterMirrorResult.Topic {
 
 extension ClusterMirrorResult.Partition {
     /// The number of offsets by which the destination partition is behind the source partition, or nil if either log
-    /// end offset is unknown. While a problem stops the copy, the source's offset is outdated, so the lag is unknown
-    /// too.
+    /// end offset is unknown. The value is also nil while `problem` prevents mirroring, because the known end offset of
+    /// the source is then outdated.
     public var lag: Int64? {
         guard sourceOffset >= 0, destinationOffset >= 0, problem.isEmpty else { return nil }
         return max(0, sourceOffset - destinationOffset)

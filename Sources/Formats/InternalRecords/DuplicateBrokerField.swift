@@ -1,8 +1,9 @@
 internal import Bytes
 public import Wire
 
-/// The tagged field of a broker's entry in a DescribeCluster response that reports a second running process with that
-/// broker's ID (docs/design/replication.md). The field holds the address that the second process advertises.
+/// The tagged field that reports that two running processes use the same broker ID (docs/design/replication.md). The
+/// field is part of that broker's entry in a DescribeCluster response, and holds the address that the second process
+/// advertises.
 public enum DuplicateBrokerField {
     private static let tag: UInt32 = 0x4d0f
 

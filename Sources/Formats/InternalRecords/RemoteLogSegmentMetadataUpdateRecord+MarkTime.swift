@@ -20,8 +20,8 @@ extension RemoteLogSegmentMetadataUpdateRecord {
         return Timestamp(time)
     }
 
-    /// Appends the tagged field with the time at which the segment was marked for deletion. The record's other unknown
-    /// tagged fields must have lower tags.
+    /// Appends the tagged field with the time at which the segment was marked for deletion. Tagged fields must be in
+    /// ascending order, so all fields that are already in `unknownTaggedFields` must have lower tags.
     public mutating func setMarkTime(_ time: Timestamp) {
         var field = ByteWriter()
         field.int64(time.rawValue)

@@ -42,8 +42,8 @@ struct ColumnDictionary {
 
     /// Returns the slot that holds `value`, or else the free slot for it. Returns nil after too many collisions.
     private func slot(for value: ArraySlice<UInt8>) -> Int? {
-        // The slot comes from the upper bits of the hash, which the value's last byte barely affects in FNV-1a. The
-        // multiplication below mixes that byte into the upper bits.
+        // The slot is chosen by the upper bits of the hash. In FNV-1a, the last byte of the value barely affects these
+        // bits, so the multiplication below mixes the lower bits into the upper bits.
         let hash = FNV1a(of: value).value
         let first = Int(((hash ^ hash >> 32) &* 0x9E37_79B9_7F4A_7C15) >> 40)
         for probe in 0..<Self.probesMax {

@@ -13,21 +13,22 @@ package struct LatestValues: Sendable {
     /// The latest record that an open transaction has written for a key.
     private struct UncommittedRecord {
         let offset: Offset
-        /// True if the record's offset is stored when its transaction commits. If false, as for a tombstone, the commit
-        /// only removes the stored offset of the key's earlier value.
+        /// True if `LatestValues` stores this record's offset when the record's transaction commits. The value is false
+        /// for a tombstone, for example. The commit then only removes the stored offset of the key's earlier value.
         let isTrackedValue: Bool
     }
 
     private let keyHashes: ClosedRange<UInt64>
     /// The offset of the latest committed value of each tracked key, by the hash of the key.
     private var committed: [UInt64: Offset] = [:]
-    /// The records of each producer's open transaction, by the hash of their key. Each of these records has a higher
-    /// offset than the value that `committed` holds for the same key.
+    /// The records of each producer's open transaction, by the hash of the record key. Each of these records is later
+    /// in the log than the committed record that `committed` lists for the same key.
     private var uncommitted: [ProducerID: [UInt64: UncommittedRecord]] = [:]
 
-    /// Creates an instance without values.
+    /// Creates an empty instance.
     ///
-    /// - Parameter keyHashes: The hashes of the keys to include. A smaller range needs less memory.
+    /// - Parameter keyHashes: The instance tracks only the record keys whose hash is in this range. A smaller range
+    ///   needs less memory.
     package init(keyHashes: ClosedRange<UInt64> = 0...UInt64.max) { self.keyHashes = keyHashes }
 
     /// The number of committed and uncommitted records that this instance holds in memory.
@@ -35,15 +36,17 @@ package struct LatestValues: Sendable {
 
     package var isEmpty: Bool { count == 0 }
 
-    /// The lowest offset among the stored values that compaction cannot have removed, or nil if there is no such value.
-    /// A value is excluded while an open transaction has a later record with the same key, because that transaction may
-    /// have committed in a part of the log that has not been added yet.
+    /// The lowest offset of a record that is certainly the latest committed value of its key, so that compaction cannot
+    /// have removed the record. The result is nil if there is no such record.
+    ///
+    /// A record does not count while an open transaction has a later record with the same key. That transaction may
+    /// have committed in a part of the log that the caller has not added yet.
     package var firstRetainedOffset: Offset? {
         committed.lazy.filter { !hasUncommittedRecord(with: $0.key) }.map(\.value).min()
     }
 
-    /// Returns the offsets of this log's latest committed values, except where `other` has the same offset for the same
-    /// key.
+    /// Returns the offsets of the latest committed values that this log has and the log `other` lacks. `other` lacks a
+    /// value unless it has the same offset for the same key.
     package func offsets(missingFrom other: LatestValues) -> [Offset] {
         committed.compactMap { hash, offset in other.committed[hash] == offset ? nil : offset }
     }
@@ -69,7 +72,8 @@ package struct LatestValues: Sendable {
         }
     }
 
-    /// Commits or discards the records of the producer's open transaction, as the transaction's marker states.
+    /// Ends the producer's open transaction. The transaction's records become committed if `isCommit` is true, and are
+    /// discarded otherwise.
     package mutating func endTransaction(of producer: ProducerID, isCommit: Bool) {
         guard let records = uncommitted.removeValue(forKey: producer), isCommit else { return }
         for (hash, record) in records { commit(record, with: hash) }

@@ -1,8 +1,8 @@
 public import Bytes
 public import Model
 
-/// Builders for batches that already have their final base offset and leader epoch, for logs that append batches
-/// without assigning these fields.
+/// Builders for record batches that already have their final base offset and leader epoch. These builders are needed
+/// for logs that do not assign these two fields on append.
 extension RecordBatchBuilder {
     /// Builds the marker that ends a producer's transaction at `offset`.
     public static func endTransaction(

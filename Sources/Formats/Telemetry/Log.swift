@@ -43,7 +43,8 @@ public final class Log: Sendable {
         output.writeLimited(level, event, peer: peer, fields)
     }
 
-    /// Writes an event whatever the logger's level is. An administrator must not be able to silence the audit log.
+    /// Writes an event regardless of the logger's configured level. The audit log uses this method, because an
+    /// administrator must not be able to silence the audit log by changing a log level.
     public func writeAtAnyLevel(_ level: LogLevel, _ event: String, _ fields: LogFields) {
         output.write(level, event, fields)
     }

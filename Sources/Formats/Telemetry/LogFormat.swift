@@ -12,8 +12,8 @@ public enum LogFormat: String, CaseIterable, Sendable {
     /// The name of the environment variable that selects the format.
     public static let variable = "MARTLET_LOG_FORMAT"
 
-    /// The format of all logs of this process, which share its standard error. The executable sets the format before it
-    /// creates the first `Logging`.
+    /// The format of all diagnostic logs of this process. The loggers use the same format because they all write to
+    /// standard error. The executable sets the format before it creates the first `Logging`.
     public static var ofProcess: LogFormat {
         get { processFormat.withLock { $0 } }
         set { processFormat.withLock { $0 = newValue } }

@@ -37,7 +37,8 @@ extension StructRenderer {
         }
     }
 
-    /// The Swift expression for the name of the resource that this struct describes, or nil if it has no such field.
+    /// The Swift expression for the name of the resource, such as a topic, that this struct describes. The value is nil
+    /// if no field of the struct holds such a name.
     private var resourceName: String? {
         let candidates = Self.resourceFieldNames.lazy.compactMap { name in
             fields.first { $0.name == name && !$0.type.isArray && $0.type.structureName == nil }

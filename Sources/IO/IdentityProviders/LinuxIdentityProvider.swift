@@ -40,7 +40,8 @@ public final class LinuxIdentityProvider: IdentityProvider {
     private let allowedURLs: AllowedOAuthURLs
     private let warn: @Sendable (String) -> Void
 
-    /// - Parameter warn: Called on any thread when a ticket, a token or a client's key store cannot be renewed.
+    /// - Parameter warn: Called on any thread when a Kerberos ticket, an OAuth token or a client's key store cannot be
+    ///   renewed.
     public init(
         http: CurlHTTPClient = CurlHTTPClient(), allowedURLs: AllowedOAuthURLs,
         warn: @escaping @Sendable (String) -> Void

@@ -31,8 +31,9 @@ public struct LogConfiguration: Hashable, Sendable {
     public var isOnlyCopy = false
     /// Whether disk blocks are preallocated ahead of appends. This uses extra disk space but halves the sync time.
     public var reservesAhead = true
-    /// True if a log may have remote segments although its manifest does not record that, because Apache Kafka has
-    /// written the log or the manifest was lost. The setting matters only while the log is opened.
+    /// True if a log may have remote segments even though no manifest file marks the log as tiered. That can happen if
+    /// Apache Kafka has written the log, or if the manifest was lost. The setting matters only while the log is being
+    /// opened.
     public var adoptsRemoteSegments = false
 
     public init() {}

@@ -107,11 +107,12 @@ final class TLSConfigSnapshot: @unchecked Sendable {
     let content: Int
     /// The entries of `ssl.cipher.suites` that are ignored. Written only by `init`.
     private(set) var unknownCipherSuites: [String] = []
-    /// The earliest expiry in the chain of the local certificate. Written only by `init`.
+    /// The earliest expiry time of any certificate in this context's own certificate chain. Written only by `init`.
     private(set) var expiresAt: Timestamp?
-    /// The latest start of validity in the chain of the local certificate. Written only by `init`.
+    /// The latest `notBefore` time of any certificate in this context's own certificate chain. Written only by `init`.
     private(set) var validFrom: Timestamp?
-    /// The whole period of validity of the certificate that expires first. Written only by `init`.
+    /// The time from `notBefore` to `notAfter` of the certificate that expires first in this context's own certificate
+    /// chain. Written only by `init`.
     private(set) var lifetime: Duration?
 
     init(_ settings: TLSSettings) throws(TLSError) {

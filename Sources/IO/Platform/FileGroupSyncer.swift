@@ -11,18 +11,20 @@ internal import Synchronization
 /// that was open when the error occurred, so `syncfs` on a descriptor opened later would miss it.
 final class FileGroupSyncer: Sendable {
     private let directory: String
-    /// The directory's descriptor and device. It is nil if the directory cannot be opened, or if the kernel's `syncfs`
-    /// reports no write errors. Files are then synced individually.
+    /// The file descriptor and the device number of the log directory, for calls of `syncfs`. The value is nil if the
+    /// directory cannot be opened, or if this kernel's `syncfs` is unable to report write errors. Files are then synced
+    /// individually.
     private let root: (descriptor: Int32, device: UInt64)?
     private let threads: WorkerPool
-    /// The number of logs that wait for a background flush. They need no sync yet, because the journal has their data.
+    /// The number of logs that wait for a background flush. Their segment files need no sync yet, because the broker's
+    /// journal has a durable copy of their batches.
     let deferredFiles = Atomic(0)
-    /// The result of the latest `syncfs`. A failure is permanent, because the failed write may belong to a file of a
-    /// later group, and the kernel does not report that write again.
+    /// The result of the latest `syncfs` call. After a failure, every later call fails too. The kernel reports a failed
+    /// write only once, and that write may belong to a file whose sync is requested only later.
     private let syncfsResult = Mutex<Int64>(0)
     private let metadataPace = Mutex(MetadataWriteBackPace())
 
-    /// True if this syncer may use `syncfs` for a large group.
+    /// True if this syncer may sync a large group of files with one `syncfs` call instead of one fsync for each file.
     var canUseSyncfs: Bool { root != nil }
 
     /// - Parameter kernelRelease: The kernel's version as `uname -r` prints it.
@@ -118,7 +120,8 @@ final class FileGroupSyncer: Sendable {
         return (ofFiles, ofPaths)
     }
 
-    /// Calls `syncfs` and returns its result, or returns the failure of an earlier call.
+    /// Calls `syncfs` and returns its result. If an earlier call has failed, this method returns that failure without
+    /// calling `syncfs` again.
     @discardableResult
     private func syncFileSystem(_ descriptor: Int32) -> Int64 {
         syncfsResult.withLock { result in
@@ -127,8 +130,9 @@ final class FileGroupSyncer: Sendable {
         }
     }
 
-    /// Writes the file system's dirty metadata if `MetadataWriteBackPace` requires that after the syncs of `requests`.
-    /// No record depends on this write. If `syncfs` fails, the next large group of files reports the stored failure.
+    /// Calls `syncfs` to write the file system's dirty metadata blocks, if `MetadataWriteBackPace` schedules such a
+    /// call after the syncs of `requests`. The durability of Kafka records does not depend on this call. If the call
+    /// fails, the failure is stored, and the next group of files that is synced with `syncfs` reports the failure.
     func writeMetadataIfDue(after requests: [FlushQueue.Request]) {
         guard let root else { return }
         let count = requests.reduce(0) { $0 + $1.files.count + $1.paths.count }
@@ -167,11 +171,12 @@ final class FileGroupSyncer: Sendable {
         return (ofFiles, ofPaths)
     }
 
-    /// Whether to use `syncfs` for a group of `count` files and directories. It needs only one journal commit, but it
-    /// also writes all other dirty data, which can take seconds if another process writes heavily.
+    /// Returns true if a group of `count` files and directories should be synced with one `syncfs` call. That call
+    /// needs only one commit of the file system's journal. However, the call also writes all other dirty data, which
+    /// can take seconds if another process writes heavily.
     ///
     /// - Parameters:
-    ///   - deferredCount: The number of other dirty files. Each of them would cost `syncfs` a write.
+    ///   - deferredCount: The number of dirty files outside the group. `syncfs` would have to write each of them too.
     ///   - dirtyBytes: Returns the number of dirty bytes in the page cache, or a negative value if unknown.
     static func shouldUseSyncfs(count: Int, deferredCount: Int = 0, dirtyBytes: () -> Int64) -> Bool
     {

@@ -6,12 +6,14 @@ internal import Model
 /// directory blocks themselves are still dirty. Linux writes all of these blocks in one burst every 30 seconds. With
 /// 1,000 busy logs, that burst stalls a disk that allows 3,000 writes per second for half a second or more.
 struct MetadataWriteBackPace {
-    /// The number of logs waiting for a flush from which the kernel's burst is large enough to delay acknowledgements.
+    /// The minimum number of logs that must be waiting for a flush before `syncfs` calls are scheduled. With fewer
+    /// logs, the kernel's periodic write-back of file system metadata is too small to delay acknowledgements.
     static let busyLogsMin = 128
     /// The number of fsyncs between two `syncfs` calls. Each fsync leaves about one dirty metadata block.
     static let syncsPerPortion = 128
-    /// The pause after a `syncfs` call, as a multiple of the call's duration. The call also writes the dirty pages of
-    /// other files, such as the segments of topics without syncs. The pause limits the disk time that these writes take.
+    /// The pause after a `syncfs` call, as a multiple of the call's duration. Besides the file system's metadata, the
+    /// call also writes the dirty pages of all files, such as the segments of topics that are configured not to sync.
+    /// The pause limits the share of the disk's time that these writes take.
     static let pauseFactor = 10
 
     private var syncCount = 0

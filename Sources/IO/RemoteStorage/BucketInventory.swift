@@ -21,7 +21,8 @@ public struct ListedSegment: Hashable, Sendable {
 public struct BucketInventory: Sendable {
     /// The segments in the order of the listing, which sorts the segments of a partition by start offset.
     public private(set) var segments: [ListedSegment] = []
-    /// The keys that do not belong to a segment. The list omits the key of the owner object.
+    /// The object keys that do not belong to a segment. The list omits the key of the owner object, which names the
+    /// cluster that may write to the bucket's prefix.
     public private(set) var foreignKeys: [String] = []
 
     /// - Parameter objects: The objects in the order of their keys.

@@ -17,18 +17,19 @@ public struct LocatedSegment: Sendable {
 /// Two segments that have different records at the same offset and leader epoch, because two clusters have continued
 /// the same log (docs/design/tiered-storage.md).
 public struct SegmentConflict: Sendable, CustomStringConvertible {
-    /// The IDs of the segments that must not be added to the remote log metadata. If neither segment is in that
-    /// metadata yet, it is unknown which segment belongs to the log, and the list has both IDs.
+    /// The IDs of the conflicting segments that must not be added to the remote log metadata. If neither of the two
+    /// segments is in that metadata yet, it is unknown which segment belongs to this cluster's log, and the list has
+    /// both IDs.
     public let rejected: [UUID]
     public let offset: Offset
-    /// A sentence that names both objects.
+    /// A sentence that describes the conflict and names the objects of both segments.
     public let description: String
 }
 
-/// The methods that compare the records of overlapping segments (docs/design/tiered-storage.md).
+/// The methods that compare the records of remote segments whose offsets overlap (docs/design/tiered-storage.md).
 ///
-/// Two logs that have diverged do not have the same batches again, so these methods compare only the batch at the last
-/// offset that two segments share.
+/// Once two logs have diverged, they also differ at all later offsets. These methods therefore compare only the batch
+/// at the last offset that two segments share.
 extension RemoteStorageManager {
     private struct Overlap: Sendable {
         let unindexed: LocatedSegment
@@ -132,8 +133,9 @@ extension RemoteStorageManager {
         }
     }
 
-    /// Reads the batch at `offset`, and verifies its CRC. The result is nil if the segment is damaged or its encryption
-    /// key is missing. Every read of such a segment reports that problem.
+    /// Reads the batch at `offset`, verifies its CRC, and returns its header. If the segment is damaged or its
+    /// encryption key is missing, the result is nil instead of an error, because every later read of the segment
+    /// reports that problem.
     private func readIntactHeader(
         at offset: Offset, of segment: RemoteSegment,
         completion: @escaping Completion<RecordBatchHeader?>

@@ -13,7 +13,8 @@ public struct DescribedSegment: Sendable {
     public let damage: RemoteStorageError?
 }
 
-/// The methods that confirm the end offset in a manifest, which has no checksum (docs/design/tiered-storage.md).
+/// The methods that verify the end offset in a remote segment's manifest. The verification is needed because the
+/// manifest has no checksum (docs/design/tiered-storage.md).
 extension RemoteStorageManager {
     /// A batch whose header has been read. The CRC of the batch has not been verified.
     struct FoundBatch: Sendable {
@@ -25,11 +26,11 @@ extension RemoteStorageManager {
     /// The sizes in bytes of the first request and the largest request in the search for a batch.
     private static let headerSearchBytes = (first: 8 << 10, largest: 8 << 20)
 
-    /// Derives the metadata of a listed segment, as `readMetadata` does, and confirms its end offset.
+    /// Derives a segment's metadata from its manifest, in the same way as `readMetadata`, and verifies the end offset.
     ///
-    /// The end offset counts as confirmed if another segment starts at the next offset. Otherwise this method reads the
-    /// header of the last batch. If that batch ends at another offset, the result has the batch's last offset and
-    /// reports the manifest as damaged.
+    /// The end offset counts as verified if the bucket has another segment that starts at the next offset. Otherwise
+    /// this method reads the header of the segment's last batch. If that batch and the manifest have different end
+    /// offsets, the result uses the batch's offset and reports the manifest as damaged.
     public func describe(
         _ segment: ListedSegment, completion: @escaping Completion<DescribedSegment>
     ) {
@@ -102,7 +103,9 @@ extension RemoteStorageManager {
         }
     }
 
-    /// Follows the batch headers from `start` on. Each request is twice as large as the previous request.
+    /// Searches for the batch at `offset` by reading one batch header after the other, from the byte position `start`
+    /// on. The first request to the object store reads `count` bytes, and each further request reads twice as many
+    /// bytes.
     private func findBatch(
         at offset: Offset, in manifest: SegmentManifest, from start: Int, count: Int,
         completion: @escaping Completion<FoundBatch>

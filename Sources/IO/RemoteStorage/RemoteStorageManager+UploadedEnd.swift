@@ -31,11 +31,11 @@ extension RemoteStorageManager {
         }
     }
 
-    /// Finds the offset after the last record that the store has for a partition. The result is nil if the partition
-    /// has no segment with a manifest.
+    /// Finds the offset after the last record that the object store has for a partition. The result is nil if the
+    /// partition has no remote segment with a manifest.
     ///
     /// This method lists the objects of the segments that start at or above `start`, and then reads at most five
-    /// manifests. The result also counts the segments that an unclean election has discarded.
+    /// manifests. The search includes segments that no longer belong to the log because of an unclean leader election.
     public func findUploadedEnd(
         topic: String, topicID: UUID, partition: Int32, from start: Offset = .zero,
         completion: @escaping Completion<Offset?>

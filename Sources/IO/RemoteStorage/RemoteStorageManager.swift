@@ -207,10 +207,11 @@ public final class RemoteStorageManager: Sendable {
 
     // MARK: Deleting
 
-    /// Writes the mark which shows that a segment is deleted, although its objects still exist
-    /// (docs/design/tiered-storage.md).
+    /// Writes a deletion mark, which is an empty object that shows that a segment is deleted although its objects still
+    /// exist (docs/design/tiered-storage.md).
     ///
-    /// This method fails if `delete` could not derive the segment's keys, because the mark would then stay forever.
+    /// This method fails if the segment's object keys cannot be derived from its metadata. A later `delete` would fail
+    /// for the same reason, so the mark would never be removed.
     public func markAsDeleted(_ segment: RemoteSegment, completion: @escaping Completion<Void>) {
         do { _ = try keyStems(of: segment) } catch { return completion(.failure(error)) }
         store.write(keys.deletionMarkKey(of: segment.name), bytes: .empty, mode: .overwrite) {

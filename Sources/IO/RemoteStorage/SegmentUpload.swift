@@ -60,7 +60,8 @@ public struct SegmentUpload: Sendable {
     public var indexInterval: Int?
     /// The check that the batches must pass in addition to their CRCs, if `log` is a file.
     public var headerCheck: (any BatchHeaderCheck)?
-    /// Called on a thread of the store if the batch that should contain the given offset is corrupt.
+    /// Called if the upload finds a corrupt batch, with an offset that this batch should contain. The closure runs on a
+    /// thread of the object store's client.
     public var onCorruption: (@Sendable (Offset) -> Void)?
 
     public init(

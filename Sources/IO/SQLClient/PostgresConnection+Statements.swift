@@ -156,8 +156,9 @@ extension PostgresConnection {
                 postgresConnectionMessage: unsafe String(
                     nullable: pq.pointee.PQresultErrorMessage(result)))
         }
-        // The detail of a constraint violation is omitted, because it contains row data that must not be logged.
-        // If a function such as a trigger has failed, the last line of the context W names that function.
+        // The detail field (`D`) of a constraint violation is omitted, because it contains row data that must not be
+        // logged. If a function such as a trigger has failed, the last line of the context field (`W`) names that
+        // function.
         let function = field("W")?.split(separator: "\n").last.map { String($0) }
         let parts = [
             field("M"), state.hasPrefix("23") ? nil : field("D"), field("H"),

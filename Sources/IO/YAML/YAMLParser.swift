@@ -6,7 +6,8 @@ package struct YAMLParser {
     /// length of its text.
     private static let expandedBytesMax = 32 << 20
     private static let nodeBytes = 16
-    /// The time that libyaml needs for `%TAG` directives is quadratic in their number.
+    /// The maximum number of `%TAG` directives. The limit is needed because libyaml's parsing time grows quadratically
+    /// with the number of these directives.
     private static let tagDirectivesMax = 64
     private static let standardTags = [
         "str", "int", "float", "bool", "null", "seq", "map", "merge",

@@ -302,8 +302,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Adds the description of a change to the result. Throws if the change needs a further flag from the operator. A
-    /// dry run instead warns of the missing flag.
+    /// Adds `summary` to the command's result. A non-nil `rejection` means that the operator must repeat the command
+    /// with an additional flag. The method then throws, or adds a warning in a dry run.
     private func report(_ summary: [String], rejection: String?) throws(MirrorError) {
         result.summary = summary.map { $0.truncated(toBytes: 4_000) }
         guard let rejection else { return }
@@ -456,8 +456,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Begins a failover. The command first waits until `deadline` for the reports of all leaders, because a partition
-    /// without a report can keep only the records of its failover cut.
+    /// Begins a failover. The command first waits until `deadline` for the progress reports of all partition leaders,
+    /// because a partition without a report loses the copied records beyond its stored failover offset.
     private func stop(until deadline: Instant) throws(MirrorError) {
         guard let choice = FailoverChoice(rawValue: command.failoverChoiceCode) else {
             throw MirrorError("The failover choice \(command.failoverChoiceCode) is not supported.")

@@ -83,8 +83,8 @@ final class MirrorService: ClusterMirrorService {
     /// partitions keep being copied without interruption if only the topic patterns have changed.
     private func worker(of name: Identifier) -> Worker? {
         guard var definition = manager.context.image.definition(ofMirror: name) else { return nil }
-        // Ignore the list of selected topics that cannot be copied. The coordinator itself stores that list, so a
-        // change of the list must not restart the coordinator.
+        // When comparing the definitions, ignore the list of selected topics that cannot be copied. The coordinator
+        // itself updates that list, so a change of the list must not restart the coordinator.
         definition.unprotectedTopics = []
         if let known = workers[name], known.definition == definition { return known }
         let keepsCopies =

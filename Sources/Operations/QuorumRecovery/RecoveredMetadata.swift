@@ -34,11 +34,11 @@ package struct RecoveredMetadata {
     ///   - end: The highest offset and the highest Raft term that the survivor has seen.
     ///   - lostBrokers: The brokers whose replicas are assumed to be lost together with their controllers.
     ///   - survivor: The node on which the quorum is recovered.
-    ///   - formerVoters: The voters of the lost quorum. The former voters that are running may have lost their disks
-    ///     too.
+    ///   - formerVoters: The voters of the lost quorum. Even a former voter that is still running may have lost its
+    ///     disk.
     ///   - probedBrokers: The brokers that are listed in the metadata of the running brokers. `image` may lack these
     ///     brokers.
-    /// - Throws: A failure if a counter is too close to its limit.
+    /// - Throws: A failure if an offset, an epoch or the next producer ID is too close to its maximum to be raised.
     package init(
         from image: MetadataImage, end: OffsetAndEpoch, lostBrokers: Set<BrokerID>,
         survivor: BrokerID, formerVoters: Set<BrokerID>, probedBrokers: Set<BrokerID> = []
@@ -112,9 +112,9 @@ package struct RecoveredMetadata {
         let surviving = complete.filter { !lostBrokers.contains(BrokerID($0)) }
         let lastLeader = stored.leader >= 0 ? stored.leader : stored.lastKnownElr?.first
         let isLastLeaderLost = lastLeader.map { lostBrokers.contains(BrokerID($0)) } ?? true
-        // If only one replica survives, that replica becomes the leader even if it had left the ISR. The metadata
-        // record that removed the replica from the ISR may be uncommitted, for example after the controlled shutdown of
-        // the surviving node.
+        // If only one replica survives, that replica becomes the leader even if the stored metadata shows it outside
+        // the ISR. The metadata record that removed the replica from the ISR may never have been committed, for example
+        // if it was written during the controlled shutdown of the surviving node.
         var onlyCopy: Int32?
         if surviving.isEmpty, isLastLeaderLost, let topic = image.topic(TopicID(stored.topicID)) {
             unavailablePartitions.append(TopicPartition(topic.name, stored.partitionID))

@@ -99,8 +99,8 @@ package struct StoredMetadata {
         let snapshot = position
         var validBytes: Int64 = 0
         var logEnd = Offset.zero
-        // If the log diverges from the snapshot at the snapshot's end offset, a crash has interrupted the installation
-        // of that snapshot. The later batches of the log are then ignored.
+        // True if the log diverges from the snapshot at the snapshot's end offset, which means that a crash has
+        // interrupted the installation of that snapshot. The log's batches after that offset are then ignored.
         var isSuperseded = false
         var failure: (any Error)?
         try ReadOnlyLog(in: directory, on: fileSystem).forEachBatch { batch in

@@ -76,7 +76,8 @@ public struct LocalReplicaStatus: Equatable, Sendable {
     public internal(set) var isIncomplete = false
     /// True if the log may lack tombstones or transaction markers, because the replica has missed a compaction.
     public internal(set) var needsRebuild = false
-    /// The batches that the log keeps in memory. Each element has whole batches.
+    /// The newest record batches of the partition log, which the log keeps in memory. Each element holds only whole
+    /// batches.
     public var tail: [SharedBytes] = []
     /// The offset up to which the replica may have acknowledged records, to its leader or to a producer.
     public var acknowledgedEnd = Offset.zero
@@ -237,7 +238,8 @@ extension BrokerServer {
 
 extension Partition {
     fileprivate var fingerprint: ReplicaFingerprint {
-        // The simulator reads this property after every loop iteration, and each access to `leader` copies its state.
+        // Copy `leader` only once. Each access copies the leader's state, and the simulator reads `fingerprint` after
+        // every event loop iteration.
         let (leader, log) = (leader, log)
         return ReplicaFingerprint(
             key: key, isLeader: leader != nil,

@@ -121,7 +121,7 @@ public final class BrokerServer: Sendable {
         }
         let listenerShard = listening.map { LoopBound($0, on: $0.context.loop) }
         self.listenerShard = listenerShard
-        // Bind before modifying anything on disk, so that a port conflict is reported at once.
+        // Bind the listeners before modifying anything on disk, so that a port conflict is reported at once.
         let socketServer = SocketServer(node: node, shards: shards, controllerShard: listenerShard)
         self.socketServer = socketServer
         var metricsListener: MetricsServer?

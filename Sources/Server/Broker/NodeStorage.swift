@@ -30,7 +30,8 @@ final class NodeStorage {
     }
 
     /// Reserves disk space in a log directory (`DiskReserve`). If the disk is already full, this method instead
-    /// releases a part of the space that the previous process reserved, so that the logs can be opened.
+    /// releases a part of the space that the node reserved in its previous run, so that the partition logs can be
+    /// opened.
     private static func reserveSpace(
         in directory: LogDirectoryHandle, _ all: [LogDirectoryHandle], _ fileSystem: any FileSystem,
         _ log: Log, tailBytes: Int
@@ -90,7 +91,7 @@ final class NodeStorage {
             } catch  where handle === metadataDirectory.handle {
                 throw StartError(LogDirectory.errorMessage(for: .file(error), at: handle.path))
             } catch {
-                // Continue to start. If the disk has failed, the log loader takes the directory offline.
+                // Do not abort the startup. If the disk has failed, the log loader takes the directory offline.
                 log.warn("diskReserveFailed", ["directory": handle.path, "cause": error])
             }
         }

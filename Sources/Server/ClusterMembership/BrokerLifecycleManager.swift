@@ -227,9 +227,9 @@ package final class BrokerLifecycleManager {
             return
         }
         guard !idConflicts.isDuplicate else { return retryAsDuplicate(after: cause) }
-        // Extend the registration deadline while the quorum has no leader. A new cluster needs all its voters, which
-        // may start in any order, so a restart of this node would not help. A cluster ID mismatch does not extend the
-        // deadline, because waiting cannot resolve it.
+        // Extend the registration deadline while the quorum has no leader. The voters of a new cluster may start in any
+        // order, and the quorum needs all of them, so failing and restarting this node would not help. Do not extend
+        // the deadline if the cause is a cluster ID mismatch, because waiting cannot resolve a mismatch.
         if controllerID == nil, quorumFailureCause() == nil, registrationDeadline != nil {
             registrationDeadline = loop.now + node.configuration.registrationTimeout
         } else if let registrationDeadline, loop.now >= registrationDeadline {

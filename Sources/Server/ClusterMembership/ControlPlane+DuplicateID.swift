@@ -6,11 +6,12 @@ internal import Raft
 internal import ServerCore
 
 extension ControlPlane {
-    /// Stops a combined node from taking part in the quorum once another running process is known to have the same node
-    /// ID (docs/design/replication.md). Two processes that act as the same voter would break Raft's majorities.
+    /// Stops a combined broker and controller node from taking part in the quorum once another running process is known
+    /// to have the same node ID (docs/design/replication.md). Two processes that act as the same voter would break
+    /// Raft's majorities.
     ///
-    /// The node then no longer learns of new quorum leaders. It sends its registration attempts to other controllers
-    /// until it reaches the active controller, so that the conflict stays visible.
+    /// The node then no longer learns of new quorum leaders. Its broker therefore sends its registration requests to
+    /// each voter in turn until it reaches the active controller, so that the ID conflict continues to be reported.
     func isolateDuplicateController(hasReachedController: Bool) {
         guard controller != nil else { return }
         snapshots.stop()

@@ -33,8 +33,8 @@ package final class ControlPlane {
     /// The broker's lifecycle manager, or nil if the node does not have the broker role.
     let lifecycle: LoopBound<BrokerLifecycleManager>?
     private let watchdog: LoopBound<MetadataLoopWatchdog>
-    /// The new incarnation ID for this broker's registration. If the previous process crashed while registering, the
-    /// broker reuses that process's incarnation ID instead.
+    /// The newly generated incarnation ID for this broker's registration. The ID is not used if the broker's previous
+    /// process crashed while registering, because the broker then reuses the incarnation ID of that process.
     private let incarnationID: UUID?
     /// The epoch of the broker's current registration, or `.none`.
     package private(set) var brokerEpoch = BrokerEpoch.none

@@ -104,7 +104,8 @@ package final class ForwardingManager {
         switch result {
         case .success(let response)
         where response.errorCode == .notController && !forwarded.isFromMartletClient:
-            // Kafka's brokers never relay NOT_CONTROLLER, and librdkafka would pass that error to the application.
+            // Retry instead of relaying NOT_CONTROLLER to the client. Kafka's brokers never relay that error, and
+            // librdkafka would pass it on to the application.
             retry(forwarded)
         case .success(let response) where Self.hasResponseToRelay(response):
             guard let data = response.responseData,
@@ -161,9 +162,9 @@ package final class ForwardingManager {
         }
     }
 
-    /// Returns true if the Envelope response contains a response to relay to the client. This includes NOT_CONTROLLER
-    /// from a Martlet controller that resigned with the request in flight. That request may have executed, so
-    /// Martlet's own client decides whether to retry it.
+    /// Returns true if the Envelope response contains a response to relay to the client. A Martlet controller that
+    /// resigns while it handles a request returns NOT_CONTROLLER together with such a response. The request may have
+    /// been executed, so the broker relays the error, and Martlet's own client decides whether to retry.
     private static func hasResponseToRelay(_ response: EnvelopeResponse) -> Bool {
         response.errorCode == .none
             || (response.errorCode == .notController && response.responseData?.isEmpty == false)

@@ -9,7 +9,8 @@ internal import Telemetry
 /// of the whole process does not count as a hang.
 final class MetadataLoopWatchdog {
     private static let tickInterval = Duration.seconds(1)
-    /// The initial number of one-second ticks without a response after which the metadata loop counts as hung.
+    /// The metadata loop counts as hung if it has not responded for this many one-second timer ticks. This is the
+    /// initial limit, which doubles after each hang.
     static let initialTickLimit = 60
     /// The upper bound for the number of timer ticks without a response after which the metadata loop counts as hung.
     /// That number doubles after each hang, so that slow work is not abandoned and repeated forever.

@@ -70,8 +70,9 @@ package final class MetadataPublisher {
     private var hasACLChanges = true
     /// True if replayed SCRAM credential changes have not been published to the shards yet.
     private var hasNewCredentials = true
-    /// The end offset and epoch of the local metadata log at startup. The shards load the SCRAM credentials at startup.
-    /// Until the replay of the log reaches this offset, these credentials are newer than the replayed credentials.
+    /// The end offset and epoch of the local metadata log at startup. The shards start with the SCRAM credentials that
+    /// were stored up to this offset. While the replay of the log is below this offset, the replayed credentials are
+    /// older and must not replace the shards' credentials.
     var storedEnd = OffsetAndEpoch(offset: .zero, epoch: .zero)
     /// True once the replay of the metadata log has reached `storedEnd`. Also true once the replay has reached a record
     /// of a later term, because a newer leader has then overwritten the end of the stored log.

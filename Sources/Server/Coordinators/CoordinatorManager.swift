@@ -94,7 +94,7 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
         shareState.updateGauges()
     }
 
-    /// Logs the groups that have waited too long for their coordinators.
+    /// Makes each group coordinator log a warning if a group's members have waited too long for their assignment.
     package func checkWaitingGroups() {
         for coordinator in coordinatorsInOrder { coordinator.checkWaitingGroups() }
     }

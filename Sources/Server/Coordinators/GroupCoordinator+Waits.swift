@@ -26,7 +26,8 @@ extension GroupCoordinator {
             case .share: .shareGroupHeartbeat
             case .streams: .streamsGroupHeartbeat
             }
-        // The text of `cause` omits the group's name, because not every user has the DESCRIBE permission on the group.
+        // The group's name is a separate field and is not part of `cause`, because users without the DESCRIBE
+        // permission on the group must not see the name.
         context.node.log.write(
             .warn, "requestStalled", peer: "\(api)",
             [

@@ -44,7 +44,8 @@ final class ShareCoordinatorManager {
 }
 
 extension CoordinatorManager {
-    /// The partitions of `__share_group_state` whose coordinators on this loop serve requests.
+    /// The partitions of `__share_group_state` that have an active share coordinator on this event loop. An active
+    /// coordinator is ready to serve requests.
     package var activeShareStatePartitions: [PartitionKey] {
         shareState.inOrder.filter { $0.rejection == nil }.map(\.key)
     }

@@ -92,9 +92,9 @@ final class TransactionMarkerSender {
         for leader in leaders.sorted() { flush(leader) }
     }
 
-    /// If a commit marker is addressed to a deleted topic, reports the commit to the controller, so that the marker can
-    /// be written if the topic is undeleted (docs/design/replication.md). Returns false while the marker must wait for
-    /// the metadata to contain that report.
+    /// If `marker` is a COMMIT marker for a deleted topic, reports the transaction's commit to the controller, so that
+    /// the marker can be written if the topic is undeleted (docs/design/replication.md). Returns false if the caller
+    /// must keep the marker and retry, because the cluster metadata does not contain that report yet.
     private func recordCommitInDeletedTopic(_ marker: Marker) -> Bool {
         let order = marker.transaction.order
         guard order.isCommit, marker.attempts < Self.unrecordedCommitAttemptsMax,

@@ -11,7 +11,7 @@ internal import ServerCore
 internal import Wire
 internal import WireMessages
 
-/// The requests about cluster mirrors that the nodes of the destination send to each other.
+/// The requests about cluster mirrors that the nodes of the destination cluster send to each other.
 extension MirrorManager {
     private static let queryTimeout = Duration.seconds(5)
 

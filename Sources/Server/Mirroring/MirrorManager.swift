@@ -16,8 +16,8 @@ package protocol ClusterMirrorService: AnyObject {
     /// Executes a cluster mirror command that has already been authorized. `completion` runs on the shard's event loop.
     func execute(
         _ command: ClusterMirrorCommand, completion: @escaping (ClusterMirrorResult) -> Void)
-    /// Adds the progress of the partitions that this shard copies, and the problems of the mirror's coordinator, to the
-    /// shard's report.
+    /// Adds two things to the shard's `report`: the progress of the partitions that this shard copies from the source
+    /// cluster, and the problems that the mirror's coordinator has found.
     func complete(_ report: inout ClusterMirrorReport, for query: ClusterMirrorQuery)
     /// Returns the progress of a mirror, or nil if this shard does not coordinate the mirror.
     func progress(ofMirror name: Identifier) -> MirrorHealthData.Progress?
@@ -82,8 +82,9 @@ package final class MirrorManager {
         }
     }
 
-    /// The topics of this cluster that another cluster's mirror has made read-only for a planned failover (`--switch`)
-    /// that has not completed. Only the first shard reports these topics.
+    /// The topics that are read-only because a planned failover (`--switch`) to another cluster has begun and has not
+    /// completed. That other cluster mirrors these topics from this cluster. The list is empty on all shards but the
+    /// first shard.
     package var fencedTopics: [Identifier] {
         guard context.index == 0, !context.isClosed else { return [] }
         let image = context.image
@@ -145,7 +146,8 @@ package final class MirrorManager {
         service.execute(command, completion: completion)
     }
 
-    /// Stops all work, and breaks the reference cycles.
+    /// Stops all mirroring work on this shard, and releases the references to the mirror service and to the other
+    /// shards' managers in order to break reference cycles.
     package func close() {
         (backend, peers) = (nil, [])
         service.take()?.close()

@@ -8,12 +8,12 @@ internal import Replicas
 internal import Replication
 internal import ServerCore
 
-/// The component that commits the group offsets that the mirrors have copied from their source clusters to the group
-/// coordinators of one shard. It also makes the shard's share coordinators discard the delivery state of the records
-/// that a mirror removes.
+/// The component that commits mirrored group offsets to the group coordinators of one shard. The mirrors have copied
+/// these offsets from their source clusters. The writer also makes the shard's share coordinators discard the delivery
+/// state of the records that a mirror removes.
 ///
-/// The writer takes the offsets from the shard's own metadata image, on the coordinators' event loop. No copied offset
-/// can therefore arrive after the shard has learned that a topic has failed over.
+/// The writer reads the copied offsets from the shard's own metadata image, and runs on the coordinators' event loop.
+/// Once that image shows that a topic has failed over, no delayed copied offset can therefore reach a coordinator.
 final class MirroredOffsetWriter {
     /// The state of one attempt to write all copied group offsets of one topic to this shard's coordinators.
     private final class Pass {
@@ -119,8 +119,9 @@ final class MirroredOffsetWriter {
                 if offset == wanted.offset, current.metadata == wanted.metadata { continue }
                 // A group that already consumes the mirrored topic keeps its own offset if that offset is ahead of the
                 // copied offset, and not beyond the offset at which the failover truncates the log. After a failback,
-                // the group's offset must also be beyond the records that both clusters shared. The group may have
-                // committed a lower offset together with output records that the failback has removed.
+                // the group's offset must also be beyond the records that both clusters shared. An offset within the
+                // shared records is not kept, because the group may have committed it together with output records that
+                // the failback has removed.
                 let cut = state.partitions[Int(wanted.index)]
                 let isOwnProgress = offset > max(wanted.offset, cut.sharedEndOffset)
                 if hasMembers, isOwnProgress, offset <= cut.endOffset { continue }
@@ -130,8 +131,8 @@ final class MirroredOffsetWriter {
             (entry.offset, entry.metadata) = (Offset(wanted.offset), wanted.metadata)
             request.entries.append(entry)
         }
-        // Commit even a request without entries. The response waits until the group's earlier writes are replicated,
-        // and the topic's offsets must not count as written before that.
+        // Submit the offset commit even if it has no entries. The coordinator responds only after the group's earlier
+        // writes are replicated, and the topic's offsets must not count as written until then.
         commit(request, with: coordinator, in: pass)
     }
 
@@ -150,8 +151,8 @@ final class MirroredOffsetWriter {
         }
     }
 
-    /// Moves the share groups back to the offsets at which the mirror has truncated the logs, so that the groups
-    /// receive the new records that get the removed offsets.
+    /// Moves the share groups back to the offsets at which the mirror has truncated the logs. New records reuse the
+    /// truncated offsets, so the groups would otherwise not receive these records.
     private func truncateShareState(of id: TopicID, _ state: MirroredTopicState, in pass: Pass) {
         pass.pendingCount += 1
         let ends = state.partitions.map { Offset($0.endOffset) }
@@ -164,8 +165,9 @@ final class MirroredOffsetWriter {
     /// Moves a group's committed offset back to the log start offset if two conditions hold: the offset was committed
     /// in this cluster before a failback, and the source cluster has no offset for that group and partition.
     ///
-    /// Such a group first committed an offset only after the earlier failover. The failback has removed the records
-    /// that the group has produced since then, so the group must process its input again.
+    /// Such a group began to consume the partition only after the failover that preceded the failback. The failback has
+    /// removed the output records that the group's application has produced since that failover, so the group must
+    /// process its input again.
     private func rewindDivergentOffsets(
         of topic: TopicImage, _ state: MirroredTopicState,
         except groups: [MirroredGroupOffsets.Group], in pass: Pass, isCopied: (Identifier) -> Bool

@@ -16,9 +16,11 @@ extension Partition {
     ///
     /// The failover first ends each open transaction. The log may also contain a producer ID from the source cluster
     /// that this cluster has assigned to one of its own producers. In that case, a final marker resets the log's
-    /// producer state. Otherwise that local producer could be fenced, or its batches could be mistaken for duplicates.
+    /// producer state. Without that reset, the local producer could be fenced, or its batches could be mistaken for
+    /// duplicates.
     ///
-    /// A cancelled failback appends no marker, because this cluster's own coordinators end the open transactions.
+    /// If the failover cancels a failback and the log keeps the records that were produced in this cluster, no marker
+    /// is needed. This cluster's own transaction coordinators then end the open transactions.
     var nextFailoverMarker: (producer: ProducerID, epoch: Int16, marker: EndTransactionMarker)? {
         guard let mirror, !mirror.cut.keepsOwnRecords, let producers = log.producers else {
             return nil
@@ -54,8 +56,8 @@ extension Partition {
     }
 }
 
-/// The properties of a leader's log that are needed to plan the failover of a cluster mirror, including the offsets at
-/// which the failover truncates the logs.
+/// The properties of a leader's log that a cluster mirror needs in order to plan a failover, for example in order to
+/// choose the offsets at which the failover truncates the logs.
 extension Partition {
     /// The highest producer ID in the log's producer state that a controller has assigned.
     package var highestAssignedProducerID: ProducerID {

@@ -165,7 +165,7 @@ package final class PartitionGauges {
         var atMinISR: Int64 = 0
         var offline: Int64 = 0
         var producers: Int64 = 0
-        /// The high watermarks of the leaders that have records above their high watermark.
+        /// The high watermark of each partition that this broker leads and that has uncommitted records.
         var uncommitted: [(partition: TopicPartition, offset: Offset)] = []
         /// The first offset of the oldest open transaction of each leader that has an open transaction.
         var openTransactions: [(partition: TopicPartition, offset: Offset)] = []

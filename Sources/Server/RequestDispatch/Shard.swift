@@ -76,7 +76,7 @@ package final class Shard {
         mirrorManager.peers = group.mirrorManagers
     }
 
-    /// Connects the shard to the control plane. The first two arguments must refer to the same object.
+    /// Connects the shard to the control plane. `controlPlane` and `client` must refer to the same object.
     package func connect(
         to controlPlane: LoopBound<ControlPlane>, as client: LoopBound<any ControlPlaneClient>,
         quorum: QuorumAccess

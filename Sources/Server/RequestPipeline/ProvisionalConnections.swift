@@ -5,17 +5,17 @@ internal import Ports
 internal import ServerCore
 internal import Wire
 
-/// One event loop's connections that exceed a connection limit, but may come from another node. This applies only to
-/// the inter-broker listener and to the controller listeners.
+/// The connections of one event loop that exceed a connection limit, but stay open provisionally because they may come
+/// from another node. Only the inter-broker listener and the controller listeners have such connections.
 ///
 /// A flood of connections must not keep a follower from connecting, and the source address does not identify a broker.
-/// A connection over the limit therefore stays open until its requests show whether the peer is a node
-/// (docs/design/requests.md):
+/// A connection over the limit therefore stays open until its requests show whether the peer is a node. The connection
+/// passes through these states (docs/design/requests.md):
 ///
 ///     silent ──ApiVersions with a broker's client id──► announced ──inter-broker request──► admitted
 ///
-/// The connection is rejected after any other request, after a timeout, when it is evicted, or if the `PeerReserve` is
-/// full.
+/// The connection is rejected if it sends any other request, if it times out, if it is evicted to make room for another
+/// connection, or if the capacity that is reserved for other brokers (`PeerReserve`) is used up.
 final class ProvisionalConnections {
     /// The upper bound on the number of provisional connections per event loop.
     static let capacityMax = 128

@@ -5,8 +5,9 @@ internal import ServerCore
 internal import Telemetry
 internal import Wire
 
-/// The detector of the requests of one shard's clients that receive neither a response nor an error. Such a request
-/// stops its client just as a failed request does (decision 0518). Confined to the shard's loop.
+/// Detects client requests on one shard that receive neither a response nor an error for a long time. Such a request
+/// keeps its client from making progress, just as a failed request does (decision 0518). Confined to the shard's event
+/// loop.
 struct StalledRequestDetector {
     /// The maximum number of in-flight requests whose age this detector tracks. The detector does not track further
     /// requests until a check has removed completed requests.
@@ -21,7 +22,8 @@ struct StalledRequestDetector {
 
     private var watched: [Watched] = []
 
-    /// Watches a request that its handler has not completed immediately, unless the API is exempt.
+    /// Starts to track the age of a request that its handler has not completed immediately. Ignores the requests of
+    /// APIs that may legitimately wait for a long time (see `expectsPromptResponse`).
     mutating func watch(_ request: RequestContext, in slot: UInt64, of connection: ClientConnection)
     {
         let api = request.header.apiKey

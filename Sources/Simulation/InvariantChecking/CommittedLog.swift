@@ -77,9 +77,11 @@ struct CommittedLog {
         records?.forget(from: keptEnd)
     }
 
-    /// Discards the committed records from `offset` on, as if they had never been written. The checker then no longer
-    /// accepts that compaction removes an earlier record because a discarded record had the same key. After `forget`,
-    /// the checker still accepts such a removal.
+    /// Discards the committed records from `offset` on, as if they had never been written.
+    ///
+    /// This method differs from `forget` for a compacted log. After `forget`, the checker still allows compaction to
+    /// remove an earlier record whose key a discarded record has overwritten. After `rewind`, such a removal is a
+    /// violation.
     mutating func rewind(to offset: Offset) {
         forget(from: offset)
         records = records?.withoutForgottenKeys

@@ -22,14 +22,14 @@ struct CommittedRecords {
         for record in more { if let key = record.key { newest[key] = record.offset } }
     }
 
-    /// Discards the records from `offset` on. Their keys still count as overwritten, because a replica may already have
-    /// removed the earlier records with these keys.
+    /// Discards the records from `offset` on. The checker still allows compaction to remove an earlier record whose key
+    /// a discarded record has overwritten, because a replica may already have removed that earlier record.
     mutating func forget(from offset: Offset) {
         records.removeSubrange(firstIndex(from: offset)...)
     }
 
-    /// A copy of these records in which the records that `forget` has discarded no longer count as overwriting their
-    /// keys. In this copy, compaction may remove a record only if a remaining record has overwritten it.
+    /// A copy of these committed records that has no trace of the records that `forget` has discarded. With this copy,
+    /// the checker allows compaction to remove a record only if a later record in the copy has the same key.
     var withoutForgottenKeys: CommittedRecords {
         var result = CommittedRecords()
         result.append(records)

@@ -3,15 +3,15 @@ internal import LogStorage
 internal import Model
 internal import SimulatedIO
 
-/// The checks that Apache Kafka could safely start on a node's disk after the node's Martlet process has ended
-/// (decision 0508).
+/// The invariants for a rollback to Apache Kafka. After a node's Martlet process has ended, they check that Kafka could
+/// safely start on the node's disk (decision 0508).
 struct HandOverInvariants {
     let disks: NodeDiskRegistry
     let violationLog: ViolationLog
 
     func check(_ disk: SimulatedDisk, of node: BrokerID, hasLostPower: Bool) {
-        // Skip a disk that ignores fsync or whose files fault injection has damaged or removed. The node may have
-        // written such a file correctly before the fault.
+        // Skip the checks if the disk ignores fsync, or if fault injection has damaged or removed a file. A wrong file
+        // on such a disk does not prove a bug, because the node may have written the file correctly.
         guard !disks.wasCorrupted(node), disk.removalCount == 0, !disks.ignoresFsync(node) else {
             return
         }

@@ -55,11 +55,11 @@ public enum Invariant: String, CaseIterable, Sendable {
     case isrIsAsCommitted
     /// A record is durable on every ISR member at the moment the leader commits it.
     case committedIsDurable
-    /// A replica acknowledges a batch that it keeps in memory only if the batch is also in a synced segment, or in a
-    /// journal entry that has not been released yet. Every acknowledged record therefore survives `kill -9`.
+    /// If a replica keeps a batch in memory, the replica acknowledges that batch only if it is also in a synced segment
+    /// or in a journal entry that the journal still retains. Every acknowledged record therefore survives `kill -9`.
     case acknowledgedIsInAFile
-    /// Every batch that a replica counts as durable is in a synced segment, or in a journal entry that has not been
-    /// released yet.
+    /// Every batch that a replica counts as durable is in a synced segment, or in a journal entry that the journal
+    /// still retains.
     case durableIsSynced
     /// The batches that the logs of one directory keep only in memory fit into that directory's budget.
     case tailsStayWithinBudget
@@ -98,8 +98,9 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// Whenever a replica removes or rewrites records, the reason that it gives agrees with the committed metadata and
     /// the committed records (decision 0507).
     case removalsHaveEvidence
-    /// A cluster mirror never fails as long as its source keeps its records. After a failover that includes all
-    /// records, a `read_committed` consumer receives the same records from both clusters.
+    /// A cluster mirror never fails as long as the source cluster removes no record that the mirror still has to copy.
+    /// If the mirror has copied all records before a failover, a `read_committed` consumer then receives the same
+    /// records from both clusters.
     case mirrorsMatchTheirSources
 
     /// A corrupt batch is repaired from other replicas within a bounded time.
@@ -122,8 +123,9 @@ public enum Invariant: String, CaseIterable, Sendable {
     case noObjectsLeak
     /// No broker uploads to a bucket that belongs to another cluster.
     case foreignBucketsAreUntouched
-    /// An unclean election loses no uploaded record, unless the metadata topic is unavailable and the new leader's log
-    /// looks intact (docs/design/tiered-storage.md).
+    /// An unclean election loses no record that was uploaded to tiered storage. The exception is an election in which
+    /// `__remote_log_metadata` is unavailable and the new leader's log shows no sign of data loss
+    /// (docs/design/tiered-storage.md).
     case uncleanElectionKeepsUploads
     /// A replica whose remote segments are missing from the metadata topic neither uploads nor deletes segments.
     case lostMetadataStopsTiering
@@ -167,8 +169,9 @@ public enum Invariant: String, CaseIterable, Sendable {
     case viewsDoNotDependOnTheLeader
     /// After DeleteRecords has succeeded, no leader and no replica in the ISR or the ELR has the deleted records.
     case deletedRecordsStayDeleted
-    /// After a quorum recovery, a broker keeps or sets aside all its committed records until an operator confirms the
-    /// recovery (docs/design/quorum.md).
+    /// After a recovery of the controller quorum, a broker deletes no committed record until an operator confirms the
+    /// recovery. The broker may remove records from a log only if it keeps them elsewhere on disk
+    /// (docs/design/quorum.md).
     case deletionsWaitForConfirmation
     /// Every restore point of a backup can be restored, and passes the checks of `RestoreChecker`.
     case backupsAreRestorable

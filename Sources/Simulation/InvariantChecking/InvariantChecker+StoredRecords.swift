@@ -2,7 +2,8 @@ internal import Bytes
 internal import Metadata
 package import Model
 
-/// A committed record that a broker stores either in a partition log or in its set-aside store.
+/// A committed record that a broker has on disk. The record is either in a partition log or in the set-aside store,
+/// where the broker keeps records that it has removed from its logs.
 package struct StoredRecord {
     package let offset: Offset
     package let value: String
@@ -36,8 +37,9 @@ extension InvariantChecker {
         }
     }
 
-    /// Checks that one of `nodes` has each of `records`, unless retention has removed the record. No client may have
-    /// overwritten the keys of these records.
+    /// Checks that each of `records` is still stored on at least one of `nodes`, unless retention has removed the
+    /// record. The caller must pass only records whose keys no client has overwritten, because compaction may remove an
+    /// overwritten record.
     package func checkStillStored(
         _ records: [StoredRecord], of topicPartition: TopicPartition, on nodes: [BrokerID]
     ) {

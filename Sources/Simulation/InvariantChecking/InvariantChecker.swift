@@ -211,7 +211,7 @@ public final class InvariantChecker {
         return track?.observations.values.contains { $0.cleanedUpTo > .zero } == true
     }
 
-    /// Returns the base offsets of the partition's batches that a node has in its log or has set aside.
+    /// Returns the base offsets of the partition's batches on a node's disk, including batches removed from the log.
     package func storedOffsets(of topicPartition: TopicPartition, on node: BrokerID) -> Set<Offset>
     {
         let batches = disks.allLogs(of: node, topicPartition).flatMap {

@@ -54,7 +54,8 @@ final class MetadataInvariants {
         }
     }
 
-    /// Replaces the reference image with the snapshot of a recovered quorum.
+    /// Rebuilds the checker's metadata image (`referenceImage`) after a quorum recovery. `records` are the contents of
+    /// the recovered metadata snapshot.
     func restart(with records: [MetadataRecord]) {
         referenceImage = MetadataImage()
         do {

@@ -128,7 +128,8 @@ final class NodeDiskRegistry {
         }
     }
 
-    /// Returns the node's logs of a partition in all log directories and set-aside stores.
+    /// Returns all logs of a partition in all log directories of the node. The result includes the set-aside stores, in
+    /// which the node keeps records that it has removed from the partition's log.
     func allLogs(of node: BrokerID, _ partition: TopicPartition) -> [OnDiskLogView] {
         let parents = (disks[node]?.paths ?? []).map {
             $0.split(separator: "/", omittingEmptySubsequences: false).dropLast()

@@ -7,8 +7,8 @@ internal import SimulatedIO
 /// The checker's view of the journal entries of one log directory that would survive a power loss. It is updated
 /// incrementally.
 final class OnDiskJournalView {
-    /// A record batch in a journal entry that the journal has not released yet. The entries that the journal writes and
-    /// syncs together are called a group.
+    /// A record batch in a journal entry that the journal still retains. `groupPosition` is the journal position of the
+    /// entry's group. A group consists of the entries that the journal writes and syncs together.
     struct Batch {
         let groupPosition: Int
         let view: RecordBatchView

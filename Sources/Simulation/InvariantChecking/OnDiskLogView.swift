@@ -52,7 +52,8 @@ final class OnDiskLogView {
     ///
     /// - Parameters:
     ///   - path: The partition's directory.
-    ///   - journal: The journal whose batches count as part of the log, because replay would restore them.
+    ///   - journal: The journal of the log directory. The log's batches in that journal count as part of the log,
+    ///     because a replay of the journal would write them to the segments.
     init(
         _ disk: SimulatedDisk, _ path: String, _ depth: ContentView,
         journal: OnDiskJournalView? = nil

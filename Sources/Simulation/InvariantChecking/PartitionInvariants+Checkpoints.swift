@@ -82,9 +82,9 @@ extension PartitionInvariants {
             "\(prefix), which leaves \(left) of the \(kept) bytes to retain")
     }
 
-    /// Records that DeleteRecords has succeeded for the records below `offset`. This method also checks at once that
-    /// every electable replica has applied the deletion. Few runs later elect a replica that has missed the deletion,
-    /// so checking only the leaders would rarely find the bug.
+    /// Records that DeleteRecords has succeeded for the records below `offset`. This method also checks immediately
+    /// that every replica in the ISR or the ELR has applied the deletion. Checking only the leaders would rarely find a
+    /// replica that has missed the deletion, because few runs later elect that replica.
     func recordDeletion(_ key: PartitionKey, upTo offset: Offset) {
         guard let track = partitionStates[key], let epoch = latestTenure(of: key)?.epoch,
             offset > track.deletion?.offset ?? .zero

@@ -3,9 +3,9 @@ package import Model
 
 /// The invariants of the batches that a log keeps in memory (decision 0509).
 extension PartitionInvariants {
-    /// Adds the batches that the replica keeps in memory (its tail) to the checker's view of the log. Then checks that
-    /// the acknowledged batches in the tail, and all batches that the replica counts as durable, would survive a power
-    /// loss.
+    /// Adds the batches that the replica keeps in memory to the checker's view of the log. Then checks that two kinds
+    /// of batches would survive a power loss: the in-memory batches that the replica has acknowledged, and all batches
+    /// that the replica counts as durable.
     func observeTail(_ status: LocalReplicaStatus, on node: BrokerID) {
         let path = "\(status.directory)/\(status.partition)"
         guard let visible = disks.log(of: node, in: path, .visible) else { return }
@@ -28,7 +28,7 @@ extension PartitionInvariants {
     }
 
     /// Checks the batches that the replica counts as durable although they are beyond the synced part of its segments.
-    /// Each of these batches must be in a journal entry that has not been released yet.
+    /// Each of these batches must be in a journal entry that the journal still retains.
     private func checkDurableEnd(
         _ status: LocalReplicaStatus, on node: BrokerID, visible: OnDiskLogView,
         durable: OnDiskLogView
@@ -56,8 +56,9 @@ extension InvariantChecker {
     /// size of these batches.
     private static let tailBlockSize = 4_096
 
-    /// Checks that the batches that the logs of one log directory keep in memory (their tails) fit into the directory's
-    /// budget. Before this call, the checker must have observed all replicas that have changed.
+    /// Checks the memory budget of one log directory. The batches that the directory's logs keep in memory (their
+    /// tails) must together fit into that budget. Before this call, the checker must have observed all replicas that
+    /// have changed.
     package func checkTailBudget(of directory: String, on node: BrokerID) {
         let disks = partitions.disks
         let budget = min(

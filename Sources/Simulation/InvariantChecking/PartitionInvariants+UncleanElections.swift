@@ -34,8 +34,9 @@ extension PartitionInvariants {
                 epochStart: status.newestEpochStart ?? status.logEndOffset, keptEnd: keptEnd))
     }
 
-    /// Records the high watermark that a follower had before it appended more records. A follower syncs its log before
-    /// it fetches again, so the records below that high watermark are durable.
+    /// Updates `followedEnds` if a follower has appended records between the observations `before` and `after`. A
+    /// follower syncs its log before it fetches again. The new records therefore prove that all records below the high
+    /// watermark in `before` are durable on that follower.
     func recordFollowedEnd(
         from before: PartitionCheckState.ReplicaObservation,
         to after: PartitionCheckState.ReplicaObservation, on node: BrokerID,
@@ -53,7 +54,8 @@ extension PartitionInvariants {
     ) {
         guard !exempted.contains(leader) else { return }
         let inSyncEnd = track.replicatedEnds[leader] ?? .zero
-        // A reassignment or the deletion of the topic may have removed the log that the replica had as a follower.
+        // Use the offset that the new leader had reached as a follower only if it still has the same log. A
+        // reassignment or the deletion of the topic may have removed that log.
         let hasSameLog = !track.removedReplicas.contains(leader) && track.deletedAtEpoch == nil
         let replicatedEnd = max(inSyncEnd, hasSameLog ? track.followedEnds[leader] ?? .zero : .zero)
         // Compare the records only below `inSyncEnd`. Above that offset, the replica was outside the ISR, so compaction

@@ -330,8 +330,8 @@ final class PartitionInvariants {
         _ track: PartitionCheckState, from: Offset
     ) {
         guard !track.isVolatile, !track.isExempt(incarnation.node) else { return }
-        // A replica that has lost segments may have a gap until it is repaired. Its log is compared when the replica
-        // joins the ISR.
+        // Skip a replica that has lost segments while it is in neither the ISR nor the ELR, because its log may have a
+        // gap until it is repaired. The checker compares that log when the replica joins the ISR.
         guard !exempted.contains(incarnation.node) || track.candidates.contains(incarnation.node),
             let log = disks.log(of: incarnation.node, track.name, .visible)
         else { return }

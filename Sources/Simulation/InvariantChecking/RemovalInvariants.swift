@@ -1,8 +1,8 @@
 package import Model
 package import Replication
 
-/// A replica's decision whether to remove a range of records from its log. The replica's `RemovalPolicy` has made the
-/// decision.
+/// A decision of a replica's `RemovalPolicy` on whether the replica may remove a range of records from its log,
+/// together with the reason for the removal.
 package struct ObservedRemoval {
     let key: PartitionKey
     let offsets: Range<Offset>
@@ -29,7 +29,7 @@ package struct ObservedRemoval {
         }
         switch reason {
         case .leaderLogStart, .deleteRecords, .retention, .uploaded, .compaction:
-            // The checker does not observe the records of a mirrored topic.
+            // Skip a partition whose replicas the checker does not observe, which is the case for a mirrored topic.
             guard !track.observations.isEmpty else { return nil }
             // Skip the check if the partition may have lost records that were once committed.
             let mayHaveLostRecords =

@@ -33,9 +33,9 @@ package final class TieredStorageInvariants {
         /// True once any object of the segment has been deleted. A write after that deletion leaves an orphaned object,
         /// which no broker tracks.
         var wasDeleted = false
-        /// True if the segment's objects may legitimately remain in the bucket at the end of the run. That is the case
-        /// if the remote log metadata may have lost this segment. It is also the case if a broker's clock was ahead, so
-        /// that the grace period before the segment's removal may start in the future.
+        /// True if the segment's objects may remain in the bucket at the end of the run without a violation. There are
+        /// two such cases. The remote log metadata may have lost this segment. Or a broker's clock was ahead, so the
+        /// grace period before the removal of the objects may have a start time in the future.
         var mayLeak = false
 
         var isComplete: Bool { objects.count == RemoteObjectKind.allCases.count }
@@ -48,8 +48,9 @@ package final class TieredStorageInvariants {
     private var partitions: [TopicPartition: PartitionState] = [:]
     private var segments: [TopicPartition: [RemoteSegmentName: Segment]] = [:]
     package private(set) var uploadCount = 0
-    /// Returns true while the clock of a broker is ahead. The grace period of a deletion starts at the time of that
-    /// clock, so the objects correctly stay for longer after the clock has been corrected.
+    /// Returns true while the clock of any broker is ahead. A broker uses its own clock for the start of the grace
+    /// period before it removes a deleted segment. The segment's objects may therefore stay in the bucket for longer
+    /// than usual after that clock has been corrected.
     package var isClockAhead: () -> Bool = { false }
 
     package init(_ store: SimulatedObjectStore, report: @escaping (Invariant, String) -> Void) {
@@ -66,7 +67,8 @@ package final class TieredStorageInvariants {
     /// Allows the removal of a topic's objects, because the topic is deleted or its tiered storage is disabled.
     package func release(_ topic: Identifier) { topics[topic] = nil }
 
-    /// Exempts all existing segments from the check for leaks, because the remote log metadata was lost.
+    /// Allows all segments that are now in the bucket to remain there at the end of the run. Call this method when the
+    /// remote log metadata is lost, because the brokers may then never delete these segments.
     package func allowLeaksOfExistingSegments() {
         segments = segments.mapValues { segments in
             segments.mapValues { segment in

@@ -37,9 +37,9 @@ public final class TransactionHistory {
         unfinished[transactionalID, default: []].append(name)
     }
 
-    /// Records a power loss of a broker with `flush.before.ack=false`. As in Kafka, the unfinished transactions can
-    /// then commit without some of their records. All other transactions are durable, because writing their markers has
-    /// synced the logs (docs/design/coordinators.md).
+    /// Records that a broker with `flush.before.ack=false` has lost power. As in Kafka, a transaction whose markers
+    /// were not written yet can then commit without some of its records. A transaction whose markers were written is
+    /// durable, because a broker syncs the log when it writes a marker (docs/design/coordinators.md).
     public func unsyncedRecordsMayBeLost() {
         for name in unfinished.values.joined() {
             entries[name]?.mayBeIncomplete = true

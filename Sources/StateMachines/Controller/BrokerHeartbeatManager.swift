@@ -21,8 +21,8 @@ struct BrokerHeartbeatManager: Sendable {
         var isConnectionLost = false
         /// The time at which the controller fences the broker unless another heartbeat arrives.
         var deadline: Instant
-        /// The time at which the broker's session originally expired, while the controller postpones fencing the
-        /// broker. The value is nil at all other times (docs/design/replication.md).
+        /// The time at which the broker's session expired. The value is set only while the controller postpones the
+        /// fencing of the broker, and is nil at all other times (docs/design/replication.md).
         var missedDeadline: Instant?
         /// The highest metadata offset that the broker has reported as replayed.
         var metadataOffset: Offset = .none
@@ -177,8 +177,8 @@ struct BrokerHeartbeatManager: Sendable {
         return state.missedDeadline ?? (state.deadline <= now ? state.deadline : nil)
     }
 
-    /// Postpones the fencing of a broker whose session has expired until `deadline`. The session still counts as
-    /// expired until the broker's next heartbeat.
+    /// Postpones the fencing of a broker until `deadline`. The broker's session has already expired, and still counts
+    /// as expired until the broker's next heartbeat.
     mutating func postponeFencing(of broker: BrokerID, until deadline: Instant) {
         guard var state = heartbeatStates[broker] else { return }
         (state.missedDeadline, state.deadline) = (state.missedDeadline ?? state.deadline, deadline)

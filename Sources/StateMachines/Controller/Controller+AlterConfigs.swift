@@ -45,12 +45,13 @@ extension Controller {
         return ControllerResult(draft.records, results)
     }
 
-    /// Handles the legacy AlterConfigs, which replaces all configs of a resource and deletes the keys that it omits.
+    /// Handles the legacy AlterConfigs request, which replaces all configs of a resource and deletes the configs that
+    /// the request omits. There are three exceptions:
     ///
-    /// Martlet's stored state is kept even if the request omits it, because DescribeConfigs does not list that state.
-    /// The balancer's settings and `remote.log.storage.read.only` are kept too, so that a client that replaces other
-    /// configs cannot change the balancer or unlock a bucket by accident. A value for `balancer.state` is ignored, so
-    /// that a client cannot write back an outdated state.
+    /// - The configs in which Martlet stores internal state are kept, because DescribeConfigs does not list them.
+    /// - The balancer's settings and `remote.log.storage.read.only` are kept. A client that replaces other configs
+    ///   therefore cannot change the balancer or make a bucket writable by accident.
+    /// - A value for `balancer.state` is ignored, so that a client cannot write back an outdated state.
     public mutating func replaceConfigs(
         _ resources: [(resource: ConfigResource, configs: [(name: String, value: String?)])],
         validateOnly: Bool, isForwarded: Bool = true

@@ -18,7 +18,8 @@ extension Controller {
     /// `broker` and in which no other member is known to be alive, and returns the other members of these ISRs.
     func silentPeers(of broker: BrokerID, now: Instant) -> Set<BrokerID> {
         guard image.hasEligibleLeaderReplicas, let liveness = active?.liveness else { return [] }
-        // An Apache Kafka broker sends heartbeats too rarely for a missing heartbeat to indicate a failure this early.
+        // Consider only Martlet brokers. An Apache Kafka broker sends heartbeats less often, so a missing heartbeat
+        // after half of the session timeout does not indicate that it has failed.
         let silent = liveness.silentBrokers(at: now).filter {
             $0 != broker && image.broker($0)?.isMartlet == true
         }

@@ -2,11 +2,12 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// The handling of brokers that send heartbeats but that the other brokers cannot connect to
-/// (docs/design/replication.md).
+/// The handling of unreachable brokers (docs/design/replication.md). An unreachable broker still sends heartbeats, but
+/// the other brokers cannot connect to it.
 ///
-/// Such a broker is not fenced, because it can still fetch as a follower. It only loses its leaderships, and
-/// `PartitionChangeBuilder` does not elect it while another in-sync replica can lead.
+/// The controller does not fence an unreachable broker, because the broker can still fetch as a follower. The broker
+/// only loses its leaderships. `PartitionChangeBuilder` does not elect the broker while another in-sync replica can
+/// lead.
 extension Controller {
     /// The interval at which the controller looks for partitions that an unreachable broker leads. The check is
     /// repeated because a new partition can have the unreachable broker as its first leader.

@@ -9,8 +9,8 @@ extension Controller {
     /// enough epochs for later elections.
     private static let attachedEpochMax = LeaderEpoch(Int32.max / 2)
 
-    /// Records which of the deleted topics may have remote segments, so that a broker can delete the segments even if
-    /// it has not seen the deletion (docs/design/tiered-storage.md).
+    /// Stores in the metadata which of the `deleted` topics may have remote segments. A broker can then delete these
+    /// remote segments even if the broker has missed the deletion of the topic (docs/design/tiered-storage.md).
     func recordDeletedTieredTopics(among deleted: [TopicID], in draft: inout MetadataDraft) {
         let tiered = deleted.filter { id in
             guard let name = image.topic(id)?.name else { return false }

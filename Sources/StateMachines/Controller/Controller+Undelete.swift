@@ -212,9 +212,9 @@ extension MetadataDraft {
                 LeaderEpoch(max(previous.leaderEpoch, election.leaderCopy.lastEpoch)).next
             partition.partitionEpoch = PartitionEpoch(previous.partitionEpoch).next
             append(.partition(partition.record(for: PartitionKey(topic.restoredID, Int32(index)))))
-            // Record the end offset of a log with open transactions, so that the restored partition aborts them. A
-            // mirrored topic needs no such abort, because the source's transaction markers or a failover end its
-            // transactions.
+            // If the leader's log has open transactions, store the log end offset in the metadata, so that the restored
+            // partition aborts these transactions. A mirrored topic needs no such abort, because its transactions are
+            // ended by the source cluster's transaction markers or by a failover.
             guard election.leaderCopy.hasOpenTransactions, !isMirrored else { continue }
             setState(
                 DeletedTopic.Key.restoredEnd(of: Int32(index)),

@@ -5,9 +5,9 @@ public import Model
 /// The methods that retain the committed offsets of a deleted topic, and that restore these offsets when the topic is
 /// undeleted (docs/design/replication.md).
 ///
-/// Both operations compare the offsets with the current metadata image instead of reacting to a single metadata change.
-/// A coordinator that was not running when a topic was deleted or undeleted therefore reaches the same state after it
-/// has loaded.
+/// Both operations compare the committed offsets with the current metadata image, instead of reacting to a single
+/// metadata change. A coordinator that was not running when a topic was deleted or undeleted therefore still retains or
+/// restores the offsets after the coordinator has loaded its partition.
 extension GroupCoordinatorShard {
     private static let retainedOffsetsRetryBackoff = Duration.seconds(1)
 

@@ -88,7 +88,8 @@ extension ConsumerGroupDraft {
             ])
         }
         add(ConsumerGroupRecordFactory.groupEpochRecord(old.id, epoch: old.generation, hash: 0))
-        // The timestamp 0 lets the next target assignment start without waiting for the assignment interval.
+        // The assignment interval is measured from the timestamp of the previous target assignment. Use the timestamp
+        // 0, so that the coordinator can compute the next target assignment immediately.
         add(ConsumerGroupRecordFactory.target(old.id, epoch: old.generation, at: Timestamp(0)))
     }
 }

@@ -8,13 +8,14 @@ public struct CoordinatorWait: Hashable, Sendable {
 
     public let group: Identifier
     public let kind: Kind
-    /// The generation or the epoch of the group's latest assignment. The value distinguishes successive waits.
+    /// The generation or the epoch of the group's latest assignment. The value shows whether the group is still waiting
+    /// in the same rebalance or is waiting in a later rebalance.
     public let epoch: Int32
 }
 
 extension GroupCoordinatorShard {
-    /// Returns the groups whose members have done their part of a rebalance, and for which the coordinator withholds
-    /// the next assignment. The order is unspecified.
+    /// Returns the rebalancing groups that wait only for the coordinator: the members have completed their steps, but
+    /// the coordinator is delaying the next assignment. The order of the result is unspecified.
     public func coordinatorWaits(now: Instant, time: Timestamp) -> [CoordinatorWait] {
         let context = GroupEventContext(now: now, time: time, settings: settings, random: random)
         var waits: [CoordinatorWait] = []

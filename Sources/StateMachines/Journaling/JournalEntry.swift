@@ -22,7 +22,7 @@ public struct JournalEntry: Hashable, Sendable {
     }
 
     public var source: Source
-    /// The base offset of the segment.
+    /// The base offset of the segment to which the entry's record batches were appended.
     public var segment: Offset
     /// The byte position of the first batch in the segment file.
     public var position: Int
@@ -46,7 +46,7 @@ public struct JournalEntry: Hashable, Sendable {
 
     // MARK: Encoding
 
-    /// The size in bytes of all fields other than the topic name and the batches.
+    /// The encoded size in bytes of a journal entry without its topic name and its record batches.
     private static let fixedSize = 78
 
     /// Returns the number of bytes that precede the batches in an encoded entry of `partition`.

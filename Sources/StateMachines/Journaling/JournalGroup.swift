@@ -5,8 +5,10 @@ public import Bytes
 ///     checksum: UInt32 | position: Int64 | size of the entries: UInt32 | entries
 ///
 /// These bytes are stored in `JournalSector`s, followed by unused sectors up to a multiple of 4 KiB. The checksum is a
-/// CRC-32C that starts from the journal's salt, and covers the other fields and the entries. A group from an earlier
-/// pass over the ring has a lower position, and a group of an earlier process has another salt.
+/// CRC-32C that uses the journal's salt as its initial value, and covers the other fields and the entries.
+///
+/// The position and the salt identify outdated groups. A group from an earlier pass over the ring buffer has a lower
+/// position, and a group that an earlier broker process wrote has a different salt.
 public enum JournalGroup {
     static let headerSize = 16
     /// The largest size of a journal group in bytes.
@@ -20,7 +22,8 @@ public enum JournalGroup {
         return block
     }()
 
-    /// Returns the size in bytes of a group whose entries have `entryBytes` bytes.
+    /// Returns the size in bytes, including header and padding, of a group of journal entries whose entries total
+    /// `entryBytes` bytes.
     static func size(entryBytes: Int) -> Int {
         (headerSize + entryBytes + blockPayloadSize - 1) / blockPayloadSize
             * JournalHeader.blockSize
@@ -59,8 +62,9 @@ public enum JournalGroup {
         return group
     }
 
-    /// Returns the number of bytes of entries in the group that starts with `prefix`. Returns nil if `prefix` is not
-    /// the start of a group that was written at `position`.
+    /// Reads the header of a group of journal entries from `prefix`, and returns the total size of the group's entries
+    /// in bytes. Returns nil if `prefix` is not the start of a group that was written at the journal position
+    /// `position`.
     static func entryBytes(ofGroupStartingWith prefix: SharedBytes, at position: Int) -> Int? {
         guard prefix.count >= headerSize, prefix.integer(at: 4) == Int64(position) else {
             return nil

@@ -3,15 +3,16 @@ public import Bytes
 /// The contents of the journal file's header. The header describes the ring buffer, which follows the header in the
 /// file.
 ///
-/// A *position* is the total size in bytes of all earlier groups of entries that were written with the current `salt`,
-/// so a position never repeats. The position modulo the capacity is the byte offset in the ring buffer.
+/// The ring buffer stores groups of entries. The *position* of a group is the total size in bytes of all groups that
+/// were written before it with the current `salt`, so a position never repeats. The position modulo the capacity is the
+/// group's byte offset in the ring buffer.
 public struct JournalHeader: Hashable, Sendable {
     /// The size in bytes of the journal file's header area. Each group of entries is also padded to a multiple of this
     /// size, because the kernel can write whole pages without first reading them from the disk.
     public static let blockSize = 4_096
     /// The smallest capacity in bytes of a usable ring buffer.
     public static let capacityMin = 16 * blockSize
-    /// The largest capacity in bytes.
+    /// The largest capacity of the journal's ring buffer in bytes.
     public static let capacityMax = 1 << 32
     private static let encodedSize = 29
     /// The version of the format in which the ring buffer stores groups of entries. In this format, each group is a
@@ -27,8 +28,9 @@ public struct JournalHeader: Hashable, Sendable {
     /// The journal position of the first group of entries that replay must read. No log needs the earlier groups, so
     /// their space can be reused.
     public var firstLive = 0
-    /// The number of bytes at the start of the ring that were filled with valid sectors and then synced. In these
-    /// bytes, a zeroed or missing sector is damage (docs/design/storage.md).
+    /// The number of bytes at the start of the journal's ring buffer that were filled with valid sectors and then
+    /// synced. A zeroed or missing sector within these bytes means that the journal is damaged
+    /// (docs/design/storage.md).
     public var initializedBytes = 0
 
     /// Creates the header of an empty journal whose ring has at most `capacity` bytes.
@@ -38,7 +40,8 @@ public struct JournalHeader: Hashable, Sendable {
         self.capacity = rounded < Self.capacityMin ? 0 : rounded
     }
 
-    /// Returns true if the encoded header `bytes` names the format of groups that this version reads.
+    /// Returns true if this version of Martlet can read the journal format that the encoded header `bytes` specifies.
+    /// That format determines how the ring buffer stores groups of entries.
     public static func hasKnownGroupFormat(_ bytes: SharedBytes) -> Bool {
         bytes.count >= encodedSize && bytes[20] == groupFormat
     }
@@ -66,7 +69,7 @@ public struct JournalHeader: Hashable, Sendable {
         return writer.finish()
     }
 
-    /// The size in bytes that the file has once the ring has wrapped.
+    /// The final size of the journal file in bytes, which the file reaches once the whole ring buffer has been written.
     var fileSizeMax: Int { Self.blockSize + capacity }
 
     /// Returns true if the sector at `position` is in the part of the ring buffer that was already filled with valid

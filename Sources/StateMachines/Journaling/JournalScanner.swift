@@ -1,16 +1,17 @@
 public import Bytes
 
-/// A cursor over the unreleased groups of a journal, each of which holds the entries of one sync. The cursor
-/// distinguishes the journal's end from damage.
+/// A cursor over the groups that a journal still keeps. A group holds the journal entries of one sync. The cursor
+/// distinguishes the end of the journal from damage.
 ///
-/// The broker writes a group only after the previous group was synced, so only the newest group can be torn. An invalid
-/// group is therefore damage if a valid group follows it. An invalid group is also damage if it has an invalid sector,
-/// because a power loss cannot tear a sector.
+/// The broker writes a group only after the previous group was synced, so a power loss can tear only the newest group.
+/// An invalid group therefore indicates damage if a valid group follows it. An invalid group also indicates damage if
+/// it has an invalid sector, because a power loss cannot tear a sector.
 public struct JournalScanner: Sendable {
-    /// The number of bytes after an invalid group in which the scanner searches for a valid group.
+    /// After the scanner has found an invalid group of journal entries, it searches this many further bytes for a valid
+    /// group.
     static let searchBytes = 4 << 20
 
-    /// The valid group that a call of `next` has found.
+    /// A valid group of journal entries, as `next` returns it. A group holds the entries of one sync.
     public struct Group: Sendable {
         public let position: Int
         public let entries: [JournalEntry]
@@ -19,7 +20,7 @@ public struct JournalScanner: Sendable {
     public let header: JournalHeader
     /// The journal position after the last valid group of entries that the scanner has found.
     private var end: Int
-    /// True if the scanner has found a damaged group, whose entries are lost.
+    /// True if the scanner has found a damaged group of journal entries. The entries of that group are lost.
     public private(set) var isDamaged = false
 
     /// Creates a scanner for the journal that `header` describes.
@@ -34,7 +35,7 @@ public struct JournalScanner: Sendable {
     /// The journal position after the last group of entries that `next` has returned.
     public var position: Int { end }
 
-    /// Returns the next valid group, or nil at the end of the journal.
+    /// Returns the next valid group of journal entries, or nil at the end of the journal.
     ///
     /// - Parameters:
     ///   - searchesPastDamage: If false, the first invalid group ends the scan.

@@ -15,16 +15,18 @@ public import Model
 ///     header.firstLive ≤ retainedPosition ≤ syncedEnd ≤ the end of the write in flight ≤ firstLive + capacity
 public struct JournalState: Sendable {
     /// The size threshold in bytes for bypassing the journal. If a log's new batches reach this size, the log syncs its
-    /// segment directly, because writing such large appends twice costs more than the journal saves.
+    /// segment directly. The journal would write these batches a second time, and for large appends that extra write
+    /// costs more than the journal saves.
     public static let commitBytesLimit = 64 << 10
-    /// The number of bytes by which the journal file is extended at a time, until the ring buffer has reached its full
-    /// size. Appends wait for each extension, and the sync of an extension must also write the file system's metadata.
+    /// The journal file grows in steps of this many bytes, until the ring buffer has reached its full size. Each step
+    /// delays the appends, because they wait for the step's sync, which must also write the file system's metadata.
     static let growthBytes = 1 << 20
-    /// The minimum interval between two writes of the journal's header that free space in the ring buffer. The minimum
-    /// does not apply while at least half of the ring buffer is in use. This interval is also the retry delay after
-    /// such a write has failed on a full disk.
+    /// The journal frees space in its ring buffer by rewriting its header. This value is the minimum interval between
+    /// two such header writes, unless at least half of the ring buffer is in use. The value is also the retry delay
+    /// after such a header write has failed on a full disk.
     static let releaseInterval = Duration.seconds(1)
-    /// A sync that takes this long indicates that the disk limits its writes per second.
+    /// A sync that takes at least this long counts as slow. A slow sync indicates that the disk limits the number of
+    /// writes per second.
     static let slowSync = Duration.milliseconds(10)
     /// The minimum interval between two syncs of the journal after a slow sync has occurred. The minimum applies for
     /// `spacingDuration` after the slow sync (docs/design/storage.md).
@@ -40,21 +42,22 @@ public struct JournalState: Sendable {
         public var growth: Range<Int> = 0..<0
         /// The journal position at which the group of entries is written.
         public var position: Int
-        /// The encoded entries that form the group, one element for each call of `submit`. If the list is empty, no
-        /// group is written.
+        /// The encoded journal entries that this write stores together as one group. The list has one element for each
+        /// call of `submit`. If the list is empty, the write stores no entries.
         public var commits: [SharedBytes] = []
     }
 
     public enum Effect: Hashable, Sendable {
-        /// Write and sync the file, and then call `writeSynced`, `writeFoundNoSpace` or `close`.
+        /// Perform this write on the journal file and sync the file. Then report the result by calling `writeSynced`,
+        /// `writeFoundNoSpace` or `close`.
         case write(Write)
-        /// Report the result of the `count` oldest pending calls of `submit` to their callers. If `isDurable` is false,
-        /// the journal has not made the entries durable, and the logs must sync their own segments.
+        /// Complete the `count` oldest pending calls of `submit` by notifying their callers. If `isDurable` is false,
+        /// the journal has not made the submitted entries durable, and the partition logs must sync their own segments.
         case complete(count: Int, isDurable: Bool)
         /// Call `wake` at this time.
         case wake(at: Instant)
-        /// The emptying of the journal that `drain` has started is finished. If `isEmpty` is true, the journal has
-        /// nothing to replay.
+        /// The journal has finished the work that `drain` started. If `isEmpty` is true, the journal has no entries
+        /// left to replay.
         case drained(isEmpty: Bool)
     }
 
@@ -73,7 +76,8 @@ public struct JournalState: Sendable {
     /// The journal's header as it is stored on disk, with one exception: after the file was extended,
     /// `initializedBytes` is larger than the stored value until the next write has been synced.
     public private(set) var header: JournalHeader
-    /// The maximum number of bytes that one call of `submit` accepts. That many bytes fill a whole journal group.
+    /// The maximum number of bytes that one call of `submit` accepts. The value is also the maximum size of the entries
+    /// that the journal writes together with one sync (a group).
     public let commitBytesMax: Int
     /// The limit on the bytes of submitted entries that wait for the next write.
     private let waitingBytesMax: Int
@@ -83,8 +87,8 @@ public struct JournalState: Sendable {
     /// The journal position after the newest group of entries that has been synced.
     private var syncedEnd: Int
     private var waiting: [SharedBytes] = []
-    /// The ring space that is reserved for submitted entries. The value assumes the worst case, in which each call of
-    /// `submit` becomes its own padded group.
+    /// The space in the ring buffer that is reserved for submitted entries. The value assumes the worst case, in which
+    /// the entries of each call of `submit` are written separately and each write adds its own padding.
     private var reservedBytes = 0
     private var inFlight: WriteInFlight?
     private var earliestWrite = Instant.zero
@@ -92,8 +96,8 @@ public struct JournalState: Sendable {
     /// The journal position of the oldest group of entries that must be kept, because a log has not synced these
     /// batches in its segments yet. The value is nil if no log depends on the journal.
     private var retainedPosition: Int?
-    /// The earliest times for the next release of journal space. `relaxed` applies while less than half of the ring is
-    /// in use, and `urgent` applies otherwise.
+    /// The earliest times at which the journal may next free space in its ring buffer. `relaxed` applies while less
+    /// than half of the ring buffer is in use, and `urgent` applies otherwise.
     private var earliestRelease = (relaxed: Instant.zero, urgent: Instant.zero)
     /// The times of the `wake` effects that are pending.
     private var wakeTimes: [Instant] = []
@@ -194,7 +198,7 @@ public struct JournalState: Sendable {
         return advance(now)
     }
 
-    /// Handles the timer of a `wake` effect.
+    /// Handles the expiry of the timer that a `wake` effect has requested for `time`.
     public mutating func wake(at time: Instant, now: Instant) -> [Effect] {
         wakeTimes.removeAll { $0 == time }
         return advance(max(time, now))

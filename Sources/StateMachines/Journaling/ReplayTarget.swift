@@ -3,7 +3,7 @@ public import Model
 
 /// The fields of a log's manifest that decide how replay treats the log's journal entries.
 public struct ReplayTarget: Hashable, Sendable {
-    /// The treatment of one journal entry.
+    /// The action that journal replay takes for one journal entry.
     public enum Action: Hashable, Sendable {
         /// Skip the journal entry, because its batches were already synced in the segment or removed by a truncation.
         /// Writing the batches again could undo a truncation, a compaction or a deletion by retention.
@@ -12,8 +12,9 @@ public struct ReplayTarget: Hashable, Sendable {
         /// already synced. Replay writes the remaining bytes even if the segment file seems to contain them, because
         /// after a failed sync these bytes may exist only in the page cache.
         case write(syncedBytes: Int)
-        /// The journal entry was written after a truncation that the log's manifest does not show. The log must
-        /// therefore have been replaced by an older copy of itself. Recovery must not write the entry to the log.
+        /// Recovery must not write the journal entry to the log, because the log has been replaced by an older copy of
+        /// itself. The evidence is that the entry was written after a truncation, but the log's manifest does not show
+        /// that truncation.
         case setAside
     }
 

@@ -13,7 +13,8 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// The reason why a log must be flushed. A log can be queued for several reasons, and one flush satisfies all of
     /// them.
     public enum Reason: Int, CaseIterable, Sendable {
-        /// The log has submitted batches to the journal, which must keep them until the log is flushed.
+        /// The log has submitted record batches to the journal. The journal must keep these batches until the log is
+        /// flushed.
         case journaledCommit
         case checkpoint
         /// The log's previous flush has failed, for example because the disk is full.
@@ -24,10 +25,11 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
 
     /// The current load on the log directory, which determines how quickly the queue flushes the logs.
     public struct Load: Sendable {
-        /// The utilization of the memory budget for unwritten batches, or the utilization of the journal's ring buffer,
-        /// whichever is higher. The value is a fraction, and 1 means full.
+        /// The higher of two utilizations: the used share of the memory budget for record batches that are not yet
+        /// written to their segments, and the used share of the journal's ring buffer. The value 1 means full.
         public var pressure: Double
-        /// The latest time at which any log in the directory began to make newly appended batches durable.
+        /// The most recent time at which any partition log in the directory started to make newly appended record
+        /// batches durable.
         public var lastCommit: Instant
         /// True if disk space or file descriptors are scarce.
         public var isScarce = false
@@ -50,15 +52,16 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
         case idle
     }
 
-    /// How long the flush of a log is delayed so that one flush covers more appends. The delay is shorter if the log
-    /// directory receives no appends, and does not apply if the directory is under pressure (`Load`).
+    /// The time by which the queue delays the flush of a log, so that one flush covers more appends. The delay is
+    /// shorter if the log directory receives no appends. The queue does not delay the flush if the directory is low on
+    /// memory, journal space or other resources (`Load`).
     static var collectionTime: Duration { .seconds(2) }
     static var retryBackoff: Duration { .seconds(1) }
-    /// The time after `Load.lastCommit` at which the log directory counts as idle. The queue flushes the logs of an
-    /// idle directory without delay.
+    /// The log directory counts as idle once this much time has passed since any log last started to make an append
+    /// durable (`Load.lastCommit`). The queue flushes the logs of an idle directory without delay.
     static var quietTime: Duration { .seconds(1) }
-    /// The pause after one set of logs was flushed and before the next set is flushed. This full pause applies while
-    /// `Load.pressure` is at most `lowPressure`.
+    /// The longest pause between flushing one set of logs and flushing the next set. The queue uses this pause while
+    /// `Load.pressure` is at most `lowPressure`, and a shorter pause at a higher pressure.
     static var pauseMax: Duration { .milliseconds(80) }
     static var lowPressure: Double { 0.5 }
     /// The value of `Load.pressure` at or above which the queue no longer pauses between flushes.
@@ -72,12 +75,13 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     }
 
     private var stages: [ID: Stage] = [:]
-    /// One queue of waiting flushes for each `Reason`, oldest first. An element is outdated if its flush has already
-    /// started or completed.
+    /// One queue of waiting flushes for each `Reason`, oldest first. A queue can still contain flushes that have
+    /// already started or completed. Such elements are skipped.
     private var lines = [ArraySlice<(id: ID, since: Instant)>](
         repeating: [], count: Reason.allCases.count)
-    /// For each queued flush, the position from which the journal must keep its data, in ascending order. The list can
-    /// still have elements for completed flushes, but never as its first element.
+    /// For each queued flush, the journal position from which the journal must keep its entries until that flush has
+    /// succeeded. The positions ascend. The first element always belongs to an unfinished flush, but later elements can
+    /// belong to completed flushes.
     private var positions: ArraySlice<(id: ID, position: Int)> = []
     private var batchRemainder = 0
     private var lastBatchEnd: Instant?
@@ -115,8 +119,8 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
         if positions.isEmpty { positions = [] }
     }
 
-    /// Queues a failed flush of a log again. The journal must still keep the log's batches until the flush has
-    /// succeeded.
+    /// Queues the flush of a log again after the flush has failed. The journal must keep the log's record batches until
+    /// the flush has succeeded.
     public mutating func flushFailed(_ id: ID, waitingFor reason: Reason, now: Instant) {
         endFlush(of: id, now: now)
         stages[id] = .waiting
@@ -181,8 +185,9 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
         return next
     }
 
-    /// Returns the time at which the oldest flush that still waits for `reason` was queued, or nil if no flush waits.
-    /// Removes the elements of started or completed flushes from the front of that queue.
+    /// Returns the time at which the oldest waiting flush in the queue for `reason` was added, or nil if no flush waits
+    /// in that queue. As a side effect, removes the flushes that have already started or completed from the front of
+    /// that queue.
     private mutating func oldest(for reason: Reason) -> Instant? {
         while let first = lines[reason.rawValue].first {
             if stages[first.id] == .waiting { return first.since }

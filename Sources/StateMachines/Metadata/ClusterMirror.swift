@@ -27,8 +27,9 @@ public struct ClusterMirror: Sendable {
     /// The time at which the coordinator began to compute the mirror's newest cut, or nil if the mirror has no cut. A
     /// cut is the transactionally consistent set of offsets to which a failover truncates the topics.
     public let cutTime: Timestamp?
-    /// True if the mirror has read the consumer group offsets for a failover directly from the source's
-    /// `__consumer_offsets`. These offsets are then consistent with the mirrored transactions.
+    /// True if the mirror has read the consumer group offsets, which a failover commits in this cluster, directly from
+    /// the source cluster's `__consumer_offsets` topic. The group offsets are then consistent with the mirrored
+    /// transactions.
     public let hasExactOffsets: Bool
     /// The topics in the order of their names, including the topics that have failed over.
     public let topics: [MirroredTopic]
@@ -81,8 +82,8 @@ extension ConfigResource {
 }
 
 extension MetadataRecord {
-    /// This record as a tool may print it. The definition of a cluster mirror contains the source's credentials, so its
-    /// value is hidden.
+    /// A copy of this metadata record that a tool can print safely. If the record stores the definition of a cluster
+    /// mirror, the record's value is hidden, because the definition contains the credentials for the source cluster.
     public var hidingMirrorCredentials: MetadataRecord {
         guard case .config(var record) = self, record.value != nil,
             record.resourceType == ConfigResourceKind.clusterMirror.rawValue,
@@ -156,8 +157,8 @@ extension MetadataImage {
         return MirroredTopic(id: id, name: topic.name, state: state)
     }
 
-    /// Returns the configs that keep a topic read-only because a mirror is switched over from this cluster to another
-    /// cluster. Returns nil if the topic has no such configs.
+    /// Returns the configs that keep a topic read-only during and after a planned failover from this cluster to a
+    /// cluster that mirrors the topic. Returns nil if the topic has no such configs.
     public func fence(ofTopic name: Identifier) -> SwitchFence? {
         SwitchFence { config($0, of: ConfigResource(.topic, name)) }
     }

@@ -6,7 +6,7 @@ internal import Model
 /// numeric suffix, because the length of a config value is limited.
 public enum DeletedTieredTopics {
     public static let configName = "remote.log.storage.deleted.topics"
-    /// The maximum number of IDs in one config.
+    /// The maximum number of IDs of deleted topics that one config value lists.
     static let idsPerConfigMax = 1_000
     private static let allBrokers = ConfigResource(.broker, "")
 

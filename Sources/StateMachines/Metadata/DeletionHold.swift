@@ -18,8 +18,8 @@ public struct DeletionHold: Hashable, Sendable {
     /// True until an operator first confirms the quorum recovery. Until then, deletions are suspended on all nodes,
     /// including the controllers and the brokers that the recovered metadata does not know.
     public let coversAllNodes: Bool
-    /// The brokers on which deletions stay suspended until an operator confirms the quorum recovery while these brokers
-    /// are running.
+    /// The brokers that must not delete records after a recovery of the metadata quorum. A broker leaves this set when
+    /// an operator confirms the recovery while that broker is running.
     public let brokers: Set<BrokerID>
 
     public init(coversAllNodes: Bool, brokers: Set<BrokerID>) {
@@ -45,10 +45,10 @@ public struct DeletionHold: Hashable, Sendable {
     /// requires their deletion.
     public func covers(_ node: BrokerID) -> Bool { coversAllNodes || brokers.contains(node) }
 
-    /// Returns the nodes on which deletions stay suspended after an operator has confirmed the quorum recovery.
+    /// Returns the nodes that still must not delete records after an operator has confirmed the quorum recovery.
     ///
-    /// - Parameter examined: The brokers that the confirmation has checked for set-aside records. These are records
-    ///   that a broker has removed from a log but has kept on disk.
+    /// - Parameter examined: The brokers that the confirmation command has checked for set-aside records. A set-aside
+    ///   record is a record that a broker has removed from a log but has kept on disk.
     /// - Parameter registered: All registered brokers. Deletions stay suspended on a broker that was not examined,
     ///   because that broker may have records that the operator has not seen.
     public func confirmed(for examined: Set<BrokerID>, among registered: [BrokerID]) -> DeletionHold

@@ -113,12 +113,12 @@ extension ProducerStateEntry {
 }
 
 extension ProducerStateTable {
-    /// Copies from the table `source` the state of the producers whose batches all lie below `logStart`. A log that was
-    /// copied from `logStart` on has no batch of these producers, so their state cannot be rebuilt from that log.
-    /// Returns true if this table has changed.
+    /// Copies from the table `source` the state of the producers whose batches all lie below `logStart`. Returns true
+    /// if this table has changed. This method is needed for a log that has received only the batches from `logStart`
+    /// on, because the state of these producers cannot be rebuilt from such a log.
     ///
-    /// The open transactions of these producers are not copied. Such a transaction has no record left, and its
-    /// transaction marker may be gone too.
+    /// The open transactions of these producers are not copied, because the log has no record of such a transaction,
+    /// and may lack the transaction's commit or abort marker too.
     @discardableResult
     public mutating func inheritProducers(of source: ProducerStateTable, below logStart: Offset)
         -> Bool

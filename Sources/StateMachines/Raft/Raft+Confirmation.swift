@@ -38,8 +38,9 @@ extension Raft {
     /// Restarts a follower's fetch timeout after the follower has accepted BeginQuorumEpoch. The active controller
     /// grants leadership leases to brokers on the assumption that no election starts during that timeout.
     ///
-    /// A follower that has lost its connection to the leader has a shortened fetch timeout, which is not restarted. If
-    /// that follower is elected, it waits until the brokers' leases have expired (docs/design/replication.md).
+    /// The timeout is not restarted if the follower has shortened it after losing the connection to the leader. Such a
+    /// follower can be elected while the brokers' leases are still valid. As the new leader, it therefore waits until
+    /// these leases have expired (docs/design/replication.md).
     mutating func postponeElection(now: Instant) {
         guard case .follower(let state) = role, !state.suspectsLeaderFailure,
             !state.isLeaderRejected

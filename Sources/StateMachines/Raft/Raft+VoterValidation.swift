@@ -120,10 +120,11 @@ extension Raft {
             in: voters.removing(voter), since: now - checkQuorumTimeout)
     }
 
-    /// Returns an error response unless a majority of the voters in `remaining` has fetched since the time `since`.
+    /// Checks that the quorum stays available after the removal of a voter. Returns an error response unless a majority
+    /// of the `remaining` voters has fetched since the time `since`.
     ///
-    /// A new voter set takes effect as soon as it is appended. Without an active majority, the quorum could neither
-    /// commit the change nor undo it. Kafka has no such check.
+    /// A new voter set takes effect as soon as it is appended to the log. Without an active majority of the new set,
+    /// the quorum could neither commit the removal nor undo it. Apache Kafka has no such check.
     func rejectionIfMajorityIsInactive(in remaining: VoterSet, since: Instant)
         -> Response.VoterChangeResponse?
     {

@@ -47,8 +47,8 @@ public struct Raft: Sendable {
     /// The latest term that the timeout backoff has counted as an election round.
     var countedTerm: Term
     var isShuttingDown = false
-    /// True while the application on top of Raft (the controller) is hung and cannot act as the leader. See
-    /// `setApplicationHung`.
+    /// True while the application on top of Raft (the controller) is hung, so that this replica must not lead the
+    /// quorum. See `setApplicationHung`.
     var isApplicationHung = false
     /// Whether this replica lost durable log data and has not yet caught up with everything committed.
     var hasLostLogData: Bool

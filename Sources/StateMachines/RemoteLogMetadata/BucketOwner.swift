@@ -9,15 +9,16 @@ public struct BucketOwner: Hashable, Sendable {
     /// The reason why a broker does not count as part of the cluster that owns the bucket's key prefix.
     public enum Denial: Hashable, Sendable {
         case otherCluster
-        /// The cluster ID matches, but the owning cluster has no broker at this broker's address.
+        /// The broker has the same cluster ID as the cluster that owns the key prefix, but the bucket does not list the
+        /// broker's address among the addresses of that cluster's brokers.
         case otherAddresses
         /// The broker's cluster metadata lacks the ownership token that is stored in the bucket. The broker therefore
         /// runs on an outdated copy of the owning cluster's metadata.
         case outdatedMetadata
     }
 
-    /// The properties that distinguish a broker process from a process that runs on a copy of the broker's disks
-    /// (docs/design/tiered-storage.md).
+    /// The values that identify a broker process. They distinguish the original broker from a second process that was
+    /// started on a copy of the broker's disks (docs/design/tiered-storage.md).
     public struct BrokerIdentity: Hashable, Sendable {
         /// The incarnation ID with which the process has registered.
         public let incarnation: String
@@ -51,7 +52,8 @@ public struct BucketOwner: Hashable, Sendable {
     /// The current ownership token, or nil before the first token was issued. A broker may change the bucket only if
     /// its cluster metadata contains this token.
     public var token: String?
-    /// The inter-broker addresses of the owning cluster's brokers. An empty list accepts every address.
+    /// The inter-broker addresses of the brokers of the cluster that owns the key prefix. If the list is empty, the
+    /// ownership check accepts a broker at any address.
     public var addresses: [String] = []
     /// The offset of the metadata log at the time when the ownership token was issued.
     public var metadataOffset = Offset.none
@@ -60,8 +62,9 @@ public struct BucketOwner: Hashable, Sendable {
     /// The random ID of a pending request to take over the key prefix (`OwnershipClaim`), or nil. A running broker of
     /// the owning cluster rejects the request by removing the ID.
     public var claim: String?
-    /// The incarnation IDs of the owning cluster's registered brokers. A process with one of these IDs is known not to
-    /// run on copied disks.
+    /// The incarnation IDs of the registered brokers of the cluster that owns the key prefix. A broker process with one
+    /// of these IDs is known to be an original broker, and not a process that was started on a copy of a broker's
+    /// disks.
     private var incarnations: [String] = []
     /// For each broker of the owning cluster, the machine and directory in which the broker last ran
     /// (`BrokerIdentity.location`). A process at one of these locations is known to run on the broker's original disks,
@@ -114,11 +117,12 @@ public struct BucketOwner: Hashable, Sendable {
         return nil
     }
 
-    /// Returns true if the owning cluster should issue a new ownership token. A cluster that runs on an earlier copy of
-    /// the metadata lacks the new token, and can therefore no longer change the bucket.
+    /// Returns true if the cluster that owns the bucket should issue a new ownership token. A renewal fences any second
+    /// cluster that was started from an earlier copy of the owner's metadata. The second cluster lacks the new token,
+    /// and can therefore no longer change the bucket.
     ///
-    /// - Parameter changeOffset: The metadata offset of the latest change that such a cluster must not undo, such as a
-    ///   change of a topic's configs. A token that was issued before this offset is renewed.
+    /// - Parameter changeOffset: The metadata offset of the latest change that the second cluster must not undo, such
+    ///   as a change of a topic's configs. A token that was issued before this offset is renewed.
     public func needsRenewal(changeOffset: Offset, now: Timestamp) -> Bool {
         let age = now - renewalTime
         // Also renew the token if its renewal time is far in the future. A wrong clock must not suspend the renewals.
@@ -136,8 +140,8 @@ public struct BucketOwner: Hashable, Sendable {
         locations.isEmpty || lists(broker)
     }
 
-    /// Returns true if the bucket's owner object lists the broker's location (machine and directory) or incarnation ID.
-    /// The ownership check does not compare the network address of such a broker with `addresses`.
+    /// Returns true if the object that names the bucket's owner lists the broker's location (machine and directory) or
+    /// incarnation ID. Such a broker passes the ownership check even if `addresses` lacks the broker's network address.
     public func lists(_ broker: BrokerIdentity) -> Bool {
         locations.values.contains(broker.location) || incarnations.contains(broker.incarnation)
     }

@@ -18,8 +18,8 @@ public struct OwnershipClaim: Sendable {
     }
 
     /// The number of periodic reads that must find the same takeover request in the bucket before the takeover
-    /// proceeds. The current owner cannot reject the request during an outage of the object store. The broker therefore
-    /// counts reads, so that the time of an outage does not count toward the wait.
+    /// proceeds. The wait gives the bucket's current owner time to reject the request. The wait is measured in reads so
+    /// that an outage of the object store, during which the owner cannot reject the request, does not count.
     private static let readsMin = 10
     /// The minimum time for which a takeover request must remain in the bucket before the takeover proceeds. This limit
     /// applies in addition to `readsMin`, and matters if the broker reads the request at short intervals.

@@ -45,11 +45,12 @@ public struct RemoteLog: Sendable {
         return nil
     }
 
-    /// Returns the range of a remote segment that serves the log from `offset` on, or nil if no matching segment
-    /// contains that offset. If several segments match, this method returns the range with the highest end offset.
+    /// Returns the offset range, starting at `offset`, that can be read from one remote segment. Returns nil if no
+    /// remote segment that belongs to this log contains `offset`. If several segments qualify, this method returns the
+    /// range with the highest end offset.
     ///
-    /// A damaged or withdrawn segment is used only if no other segment matches. If `offset` is in the local log,
-    /// `countsAsUploaded` must also be true for that segment.
+    /// A damaged or withdrawn segment is used only if no other segment qualifies. If `offset` is also in the local log,
+    /// such a segment is used only if `countsAsUploaded` is true for the segment.
     ///
     /// A segment is *withdrawn* if a leader has announced its deletion because tiered storage was disabled. A newer
     /// upload of the same offsets is preferred, because compaction may have changed the records in the meantime.

@@ -22,9 +22,9 @@ public struct RemoteLogEvent: Sendable {
     public enum Change: Sendable {
         case added(RemoteSegmentMetadata)
         case updated(id: UUID, state: RemoteSegmentState, customMetadata: SharedBytes?)
-        /// The event that an empty object, which marks the segment as deleted, was written to the bucket at `time`. The
-        /// segment's objects stay in the bucket for a grace period from that time (docs/design/tiered-storage.md).
-        /// Apache Kafka reads this event as a repeated DELETE_SEGMENT_STARTED.
+        /// A broker has marked the remote segment as deleted at `time`, by writing an empty object to the bucket. The
+        /// segment's objects stay in the bucket for a grace period that starts at that time
+        /// (docs/design/tiered-storage.md). Apache Kafka reads this event as a repeated DELETE_SEGMENT_STARTED.
         case marked(id: UUID, time: Timestamp, customMetadata: SharedBytes?)
 
         /// A placeholder for an event that only records the log start offset. The placeholder refers to no existing

@@ -66,8 +66,8 @@ public struct RemoteSegmentList: Sendable {
     }
 
     /// Returns true if a leader has found that the remote segment's records differ from the records at the same offsets
-    /// in the leader's log. A replica never discards its local log in order to continue after the end of such a
-    /// segment.
+    /// in the leader's log. A replica that is behind remote storage can discard its local log and restart at the end
+    /// offset of a remote segment, but it never uses such a segment for that purpose.
     public func hasOtherRecords(_ segment: RemoteSegmentMetadata) -> Bool {
         conditions[segment.id] == .otherRecords
     }
@@ -101,12 +101,13 @@ public struct RemoteSegmentList: Sendable {
     /// Returns true if the records of `segment` count as safely stored in remote storage. The result is false for a
     /// damaged segment.
     ///
-    /// A segment is *withdrawn* if a leader announced its deletion when tiered storage was disabled. After tiered
-    /// storage is enabled again, the leader uploads all its local records again. A withdrawn segment does not count as
-    /// uploaded if a leader has uploaded its records again, or may still do so.
+    /// When tiered storage is disabled, the leader announces the deletion of the remote segments, which are then called
+    /// *withdrawn*. If tiered storage is enabled again, the leader uploads all its local records again. A withdrawn
+    /// segment does not count as uploaded if the new uploads contain the segment's records, or may still come to
+    /// contain them.
     ///
-    /// A withdrawn segment with records before the first new upload still counts as uploaded. These records exist
-    /// nowhere else, because the leader deleted its local copies before the announcement was committed.
+    /// The exception is a withdrawn segment that starts before the first new upload. Its first records exist nowhere
+    /// else, because the leader deleted its local copies of these records before the announcement was committed.
     func countsAsUploaded(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !isDamaged(segment) else { return false }
         guard isWithdrawn(segment) else { return true }
@@ -178,21 +179,24 @@ public struct RemoteSegmentList: Sendable {
         return true
     }
 
-    /// Returns true if `segment` is damaged and another remote segment also contains its last offset. Such a segment
-    /// may be deleted because it was replaced, so its deletion does not mean that retention has removed its records.
+    /// Returns true if `segment` is damaged and another remote segment also contains the last offset of `segment`. A
+    /// leader may delete such a damaged segment because the other segment replaces it. In that case, the deletion does
+    /// not mean that the records have expired.
     private func hasReplacement(_ segment: RemoteSegmentMetadata) -> Bool {
         isDamaged(segment) && finishedSegments(containing: segment.endOffset).count > 1
     }
 
-    /// Records the condition of a remote segment, which `bytes` encodes. Returns false if the encoded value is invalid.
-    /// The condition `foreign` is valid only for a segment that is not in `segments`. Every other condition is valid
-    /// only for a segment in `segments`.
+    /// Stores the condition of a remote segment, such as corrupt or intact. `bytes` encodes the segment ID and the
+    /// condition. Returns false if `bytes` is invalid.
+    ///
+    /// The condition `foreign` (uploaded by another cluster) is valid only for a segment that is not in `segments`.
+    /// Every other condition is valid only for a segment in `segments`.
     fileprivate mutating func recordCondition(encodedIn bytes: SharedBytes) -> Bool {
         guard let (id, condition) = SegmentCondition.decode(bytes),
             (index(of: id) == nil) == (condition == .foreign)
         else { return false }
-        // Never clear the condition `otherRecords`. A later verification may have no local records to compare, so its
-        // success does not show that the segment's records are correct.
+        // Once a segment's records were found to differ from the leader's log (`otherRecords`), keep that condition
+        // forever. A later verification can succeed merely because no local records are left to compare.
         guard conditions[id] != .otherRecords else { return true }
         conditions[id] = condition == .intact ? nil : condition
         return true

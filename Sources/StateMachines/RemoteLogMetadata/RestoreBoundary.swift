@@ -1,11 +1,12 @@
 public import Model
 
-/// The point at which a tiered topic was restored from a backup. The restored topic keeps using the remote segments of
-/// its source cluster up to that point (docs/design/backup.md).
+/// The offsets and the leader epoch at which a tiered topic was restored from a backup. Below these offsets, the
+/// restored topic keeps using the remote segments that the source cluster has uploaded (docs/design/backup.md).
 ///
-/// The restored topic has the ID of the source topic, so both topics use the same object keys. This value identifies
-/// the source cluster's segments that have records after the restore point. The restored cluster never adds these
-/// segments to its remote log metadata, so it neither serves nor deletes them.
+/// The restored topic has the ID of the source topic, so both topics use the same object keys in the bucket. The bucket
+/// can therefore also have segments of the source cluster with records after the restore point. The restored cluster
+/// uses this value to recognize these later segments, and never adds them to its remote log metadata. It thus neither
+/// serves nor deletes them.
 public struct RestoreBoundary: Hashable, Sendable {
     private let topicID: TopicID
     /// The first leader epoch of the restored cluster. All segments of the source cluster have lower epochs.
@@ -48,11 +49,13 @@ public struct RestoreBoundary: Hashable, Sendable {
         segment.lastEpoch < firstEpoch
     }
 
-    /// Returns true if the restored cluster must not add a segment from the bucket to its remote log metadata.
+    /// Returns true if the restored cluster must not add `segment` to its remote log metadata. That is the case if the
+    /// source cluster has uploaded the segment, and the segment has records after the restore point or overlaps the
+    /// replica's local log.
     ///
-    /// - Parameter localStart: The start of the replica's local log, or nil if the replica has lost its log. A segment
-    ///   of the source cluster is excluded if it overlaps the local log. The replica would otherwise delete its local
-    ///   records and rely on an object that the source cluster can delete.
+    /// - Parameter localStart: The start of the replica's local log, or nil if the replica has lost its log. If an
+    ///   overlapping segment were added, the replica would delete its local copy of the records, and would rely on an
+    ///   object that the source cluster can delete.
     public func excludes(
         _ segment: RemoteSegmentMetadata, of partition: Int32, localStart: Offset? = nil
     ) -> Bool {

@@ -16,8 +16,9 @@ public struct ReplicaLatency: Equatable, Sendable {
 /// A leader's round is one sync. A follower's round is one fetch response, one sync and the next fetch request. The
 /// length of a round therefore depends on the disk and the network link, but not on the follower's backlog.
 struct AcknowledgementTimer: Equatable, Sendable {
-    /// How long a replica may leave records unacknowledged before the ongoing wait is reported as its latency. This
-    /// time exceeds the longest backoff of a replica fetcher.
+    /// If a replica has left records unacknowledged for this long, the timer reports the time that has elapsed so far
+    /// as the replica's latency, without waiting for the acknowledgement. This value exceeds the longest backoff of a
+    /// replica fetcher.
     static let unfinishedRoundMin = Duration.seconds(2)
 
     private var roundStart: Instant?

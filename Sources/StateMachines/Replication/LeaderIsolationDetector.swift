@@ -4,8 +4,8 @@ public import Model
 ///
 /// An isolated leader receives no metadata, so it cannot learn that the controller has replaced it. An expired
 /// leadership lease alone does not show that the leader was replaced, because the controller quorum may be slow or down
-/// while replication works. The detector therefore also watches the followers. It reports a follower that has sent no
-/// Fetch request for `timeout` while this broker had no lease.
+/// while replication works. The detector therefore also watches the followers. If a follower has sent no Fetch request
+/// for `timeout` while this broker had no lease, the detector reports that follower as a sign of isolation.
 ///
 /// A follower with a slow disk also fetches late, which can cause a false alarm. After each false alarm the timeout
 /// doubles, so that a slow cluster still makes progress. See `docs/design/replication.md`.

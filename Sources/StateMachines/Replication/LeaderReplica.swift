@@ -108,11 +108,12 @@ public struct LeaderReplica: Sendable {
 
     // MARK: Follower events
 
-    /// Processes a follower's fetch at `offset`, which acknowledges that all records below it are on the follower's
-    /// disk.
+    /// Processes a follower's fetch at `offset`. The fetch acknowledges that all records below `offset` are on the
+    /// follower's disk.
     ///
-    /// `isEligible` is true if the follower may join the ISR: the metadata lists the broker with this epoch as unfenced
-    /// and not shutting down, and the follower has deleted the records below the leader's log start offset.
+    /// `isEligible` is true if the follower may join the ISR. For that, the metadata must list the follower's broker
+    /// with `brokerEpoch`, as unfenced and not shutting down. The follower must also have deleted the records below the
+    /// leader's log start offset.
     public mutating func followerFetched(
         _ follower: BrokerID, brokerEpoch: BrokerEpoch, from offset: Offset, isEligible: Bool,
         now: Instant
@@ -142,11 +143,11 @@ public struct LeaderReplica: Sendable {
         followers[index].logStart = logStart
     }
 
-    /// Tracks whether a follower is copying the whole log, during which compaction must retain tombstones. Call this
-    /// method after each fetch of the follower.
+    /// Tracks whether a follower is replicating the leader's whole log from the start. Compaction must retain
+    /// tombstones during such a full copy. Call this method after each fetch of the follower.
     ///
-    /// A copy begins when a follower with an empty log fetches. The copy ends when the follower has reached the high
-    /// watermark and has a record of this leader epoch.
+    /// A full copy begins when a follower with an empty log fetches. It ends when the follower has reached the high
+    /// watermark and has a record of the current leader epoch.
     public mutating func trackCopy(of follower: BrokerID, isLogEmpty: Bool, now: Instant) {
         guard let index = followers.firstIndex(where: { $0.id == follower }),
             let end = followers[index].acknowledgedEnd
@@ -209,11 +210,12 @@ public struct LeaderReplica: Sendable {
         return change
     }
 
-    /// Returns true if a follower whose disk is full may join the ISR. The follower must have the whole log, unless a
-    /// new leader needs the follower in the ISR to advance the high watermark past the records of earlier epochs.
+    /// Returns true if a follower whose disk is full may join the ISR. The follower must normally have reached the
+    /// leader's log end offset. As an exception, a follower that is behind may join if a new leader needs the follower
+    /// in the ISR to advance the high watermark past the records of earlier epochs.
     ///
-    /// - Parameter receivesWrites: True if the partition keeps accepting writes. Each write would remove the follower
-    ///   from the ISR again, so the follower joins only if the ISR is below `min.insync.replicas`.
+    /// - Parameter receivesWrites: True if the partition keeps accepting writes. The follower cannot store new records
+    ///   and would drop out of the ISR again, so it joins only if the ISR is below `min.insync.replicas`.
     public func admitsFullFollower(at offset: Offset, receivesWrites: Bool) -> Bool {
         guard !hasEnoughInSync else { return offset >= logEnd && !receivesWrites }
         return offset >= logEnd || !isHighWatermarkCurrent
@@ -287,10 +289,10 @@ public struct LeaderReplica: Sendable {
         inSyncReplicas.count { !slow.contains($0) } >= max(effectiveMinInSync, 2)
     }
 
-    /// Proposes an ISR without the `slow` replicas, if `canExclude` permits that. If this replica is slow, the change
-    /// also transfers the leadership.
+    /// Proposes an ISR without the `slow` replicas, if enough replicas remain in the ISR (`canExclude`). If the leader
+    /// itself is slow, the proposed change also transfers the leadership.
     ///
-    /// - Parameter successorIndex: A number that selects the next leader. Consecutive numbers select different brokers.
+    /// - Parameter successorIndex: Selects the new leader among the healthy ISR members, in round-robin order.
     public mutating func removeSlowReplicas(_ slow: [BrokerID], successorIndex: Int, now: Instant)
         -> ISRChange?
     {
@@ -402,9 +404,10 @@ public struct LeaderReplica: Sendable {
         }
     }
 
-    /// Selects the preferred read replica for a consumer (KIP-392) among the in-sync followers in its rack that have
-    /// `offset`, or returns nil. The highest end offset wins, then the most recently caught-up follower. Followers
-    /// outside the ISR are excluded, because they may still have records that the other replicas have deleted.
+    /// Selects the preferred read replica (KIP-392) among the in-sync followers that are in the consumer's rack and
+    /// have `offset`, or returns nil. The follower with the highest end offset wins, and in a tie the follower that
+    /// caught up last. A follower outside the ISR may still have records that the others have deleted, so it is never
+    /// selected.
     public func preferredReadReplica(holding offset: Offset, isInSameRack: (BrokerID) -> Bool)
         -> BrokerID?
     {

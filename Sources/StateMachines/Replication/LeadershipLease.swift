@@ -3,24 +3,27 @@ public import Model
 /// The lease during which a broker may assume that it still leads its partitions, and may therefore acknowledge writes
 /// on its own (`acks=1`).
 ///
-/// No other broker becomes leader before the controller fences this one. The lease must therefore expire before the
-/// earliest time at which any controller could fence it, given the events that this broker can observe:
+/// No other broker becomes leader before the controller fences this broker. The lease must therefore expire before any
+/// controller could fence this broker. The earliest time of fencing depends on what the broker has observed:
 ///
 /// - *A heartbeat response* grants a lease of `leaseMax`, measured from when the heartbeat was **sent**. A controller
-///   that responds has not fenced the broker, and waits for the session timeout before it does.
-///   - The controller may have been deposed without knowing it. It responds for at most `confirmationAgeMax` after its
-///     voters last confirmed its leadership. These voters elect a successor no sooner than the quorum fetch timeout
-///     after that, and the successor waits `activationGrace` for this broker. `leaseMax` is derived from these times.
-///   - A controller that resigned is replaced immediately, and its successor waits until all its leases have expired.
+///   that responds has not fenced the broker, and waits for the session timeout before it fences the broker.
+///   - The responding controller may already have been deposed. A controller responds for at most `confirmationAgeMax`
+///     after the voters last confirmed its leadership. The voters elect a successor no sooner than the quorum fetch
+///     timeout after that confirmation, and the successor waits `activationGrace` before it fences this broker.
+///     `leaseMax` is derived from these times.
+///   - A controller that has resigned is replaced immediately. Its successor waits until all leases that the resigned
+///     controller granted have expired.
 /// - *The heartbeat connection failed.* If the controller also saw the disconnect, it fences the broker after
-///   `connectionGrace`. If only the controller saw it, the controller waits until the lease for the last heartbeat that
-///   it received has expired.
+///   `connectionGrace`. If only the controller saw the disconnect, the controller waits until the lease for the last
+///   received heartbeat has expired.
 /// - *The controller process is down* (connection refused). Only a new controller can fence the broker,
 ///   `activationGrace` after its election.
-/// - *Another controller is or will be active.* It fences the broker `activationGrace` after it becomes active.
+/// - *Another controller is or will be active.* That controller fences the broker `activationGrace` after it becomes
+///   active.
 /// - *The broker is fenced or has lost its registration.* Another broker may already be the leader.
 ///
-/// Only a heartbeat response grants more time; the other events can only reduce that grant. See
+/// Only a heartbeat response extends the lease. The other events can only shorten the lease. See
 /// `docs/decisions/0010-expire-the-lease-before-fencing.md`, which also lists the cases that are not covered.
 public struct LeadershipLease: Hashable, Sendable {
     /// The timeouts that determine the lease. The grace periods must match the controller's (`ControllerSettings`).
@@ -75,8 +78,8 @@ public struct LeadershipLease: Hashable, Sendable {
     private var latency = Duration.zero
     /// The maximum time to wait for the heartbeat response that renews an expired lease.
     public static let renewalWaitMax = Duration.seconds(30)
-    /// The time until which client requests may wait for this broker's leadership lease to be renewed during a change
-    /// of the active controller. The value is nil unless the broker has evidence of such a change.
+    /// While the active controller changes, client requests may wait until this time for the renewal of this broker's
+    /// leadership lease. The value is nil unless the broker has evidence that the active controller is changing.
     public private(set) var handoverDeadline: Instant?
     /// The maximum time for which client requests wait for the leadership lease during one change of the active
     /// controller.

@@ -37,9 +37,11 @@ struct LogCopy: Equatable, Sendable {
         now - advancedAt <= max(Self.pauseMin, deleteRetention)
     }
 
-    /// Returns true if the follower has made progress in copying the log so recently that the leader can be assumed to
-    /// still retain its tombstones and transaction markers. The follower allows only half as long a pause as the leader
-    /// does, because the follower notices each advance later than the leader.
+    /// Returns true if the follower, which is copying the leader's whole log, has made progress recently. The follower
+    /// can then assume that the leader still retains its tombstones and transaction markers.
+    ///
+    /// The leader retains them only for a limited time after the last progress. The follower applies half of that time
+    /// limit, because the follower notices each advance later than the leader.
     func isUninterrupted(deleteRetention: Duration, now: Instant) -> Bool {
         now - advancedAt <= max(Self.pauseMin, deleteRetention) / 2
     }

@@ -1,38 +1,38 @@
 public import Model
 
-/// The state machine of a follower that must replace its log with a copy of the leader's log, in one leader epoch
-/// (decisions 0350 and 0507). The state machine decides when the follower starts to build the new log
+/// The state machine of a follower that must replace its log with a copy of the leader's log (decisions 0350 and 0507).
+/// The state is valid for one leader epoch. The state machine decides when the follower starts to build the new log
 /// (`LogReplacement`), and how long the follower stays out of the ISR in the meantime.
 ///
-/// A leader adds a follower to the ISR when the follower fetches at or above the high watermark. The follower therefore
-/// stays out of the ISR by delaying exactly these fetches, which also works with a Kafka leader.
+/// A leader adds a follower to the ISR when the follower fetches at or above the high watermark. To stay out of the
+/// ISR, the follower therefore delays such fetches. This technique also works with an Apache Kafka leader.
 ///
-/// Invariant: a follower with intact records delays a fetch only while it is certainly outside the ISR and the ISR is
-/// large enough without it, and only during one period of `isrDelayMax`. The delay ends at most `unreplicatedTimeMax`
-/// after the leader has committed a record without the follower.
+/// Invariant: a follower with intact records delays a fetch only while the follower is certainly outside the ISR, and
+/// the ISR is large enough without the follower. All delays fall into a single period of at most `isrDelayMax`. That
+/// period ends at most `unreplicatedTimeMax` after the leader has committed a record that the follower lacks.
 public struct LogRebuild: Sendable {
     /// The longest time for which a follower that has caught up stays out of the ISR while it waits for its log to be
     /// rebuilt.
     public static let isrDelayMax = Duration.seconds(10)
-    /// While a follower rebuilds its log, it delays its fetches in order to stay out of the ISR. This value is the
-    /// longest time for which that delay continues after the leader has committed a record without the follower. An
-    /// Apache Kafka follower pauses for the same time after a failed fetch (`replica.fetch.backoff.ms`).
+    /// The longest time for which a follower keeps delaying its fetches after the leader has committed a record that
+    /// the follower lacks. The follower delays its fetches in order to stay out of the ISR while it rebuilds its log.
+    /// The value equals the pause of an Apache Kafka follower after a failed fetch (`replica.fetch.backoff.ms`).
     static let unreplicatedTimeMax = Duration.seconds(1)
     /// The longest time for which a follower with damaged or unreliable records waits for the rebuild of its log to
     /// start. If the follower is outside the ISR, it fetches no new records during this wait.
     static let queueTimeMax = Duration.seconds(10)
     static let backoff = Duration.seconds(1)
-    /// The maximum backoff between two attempts to rebuild the log. The leader retains its tombstones during an
-    /// attempt, and for a limited time after the attempt was abandoned. This backoff is longer than that time, so
-    /// repeated failures cannot prevent the removal of tombstones forever.
+    /// The maximum backoff between two attempts of a follower to rebuild its log. The leader retains its tombstones
+    /// during an attempt, and for a limited time after the attempt was abandoned. This backoff is longer than that
+    /// limited time, so the leader can remove tombstones between two attempts even if the attempts keep failing.
     static let backoffMax = Duration.seconds(1_800)
 
     /// The reason why the follower is not rebuilding its log at present.
     public enum Obstacle: Equatable, Sendable {
         /// The log directory has no space for the new log beside the current log.
         case noSpace
-        /// The rebuild of the log could not start within `queueTimeMax`. The cause is a move between log directories,
-        /// the rebuilds of other logs, or a lack of file descriptors.
+        /// The rebuild of the log could not start within `queueTimeMax`. Either the log is being moved to another log
+        /// directory, too many other logs are being rebuilt, or the broker lacks file descriptors.
         case busy
         /// The previous attempt to rebuild the log has failed with this cause.
         case failure(String)
@@ -71,13 +71,13 @@ public struct LogRebuild: Sendable {
     ///   fetched in this epoch yet. Only a fetch of the follower can bring it into the ISR.
     public init(isOutsideISR: Bool) { self.isOutsideISR = isOutsideISR }
 
-    /// Returns the end of the last batch that may lack records because of the leader's compaction, or nil if the
-    /// fetched batches have no such gap.
+    /// Finds the last fetched batch that has offset gaps in it or before it, which the leader's compaction may have
+    /// caused. Returns the end offset of that batch, or nil if the batches have no such gap.
     ///
     /// - Parameters:
     ///   - batches: The offsets and the number of records of each fetched batch.
     ///   - logEnd: The follower's log end offset before the append.
-    ///   - limit: The offset from which gaps are not the result of the leader's compaction.
+    ///   - limit: Gaps at or above this offset are ignored, because the leader's compaction has not caused them.
     public static func endOfLastGap(
         in batches: [(offsets: Range<Offset>, recordCount: Int)], after logEnd: Offset,
         below limit: Offset
@@ -114,8 +114,8 @@ public struct LogRebuild: Sendable {
     /// - Parameter isNeededInISR: True if the partition rejects writes until another replica joins the ISR, or if the
     ///   leader is the only member of the ISR.
     /// - Parameter lacksRecords: True if the follower is outside the ISR and has damaged or unreliable records. A fetch
-    ///   at the high watermark would acknowledge these records. The follower therefore delays that fetch until its log
-    ///   is rebuilt, unless an `obstacle` prevents the rebuild.
+    ///   at the high watermark would make the leader count these records as replicated. The follower therefore delays
+    ///   that fetch until its log is rebuilt, unless an `obstacle` prevents the rebuild.
     public mutating func admitFetch(
         from logEnd: Offset, isNeededInISR: Bool, lacksRecords: Bool = false, now: Instant
     ) -> Bool {
@@ -142,8 +142,8 @@ public struct LogRebuild: Sendable {
     /// any longer.
     public mutating func setObstacle(_ obstacle: Obstacle?) { self.obstacle = obstacle }
 
-    /// Records that the rebuild of a log with damaged or unreliable records is due but must wait. Returns `.busy` once
-    /// the wait has lasted for `queueTimeMax`, and nil before that.
+    /// Call this method when a log with damaged or unreliable records should be rebuilt now, but the rebuild cannot
+    /// start yet. Returns `.busy` once the rebuild has waited for `queueTimeMax`, and nil before that.
     public mutating func attemptQueued(now: Instant) -> Obstacle? {
         let start = queuedSince ?? now
         queuedSince = start

@@ -67,8 +67,8 @@ public struct LogReplacement: Equatable, Sendable {
         return .releaseLeader
     }
 
-    /// Records that the leader has found no divergence in the follower's log, and sets the offset below which the new
-    /// log is copied from the leader.
+    /// Records that the leader has found no divergence in the follower's current log. Also sets `leaderSectionEnd`, the
+    /// offset below which the new log receives its records from the leader instead of from the current log.
     ///
     /// - Parameter isCompactedAboveHighWatermark: True if compaction may have left offset gaps in the follower's log at
     ///   or above the leader's high watermark. That can happen because a leader that has just restarted can have a low
@@ -88,14 +88,14 @@ public struct LogReplacement: Equatable, Sendable {
     public mutating func copied(upTo end: Offset, highWatermark: Offset, now: Instant) {
         copiedEnd = max(copiedEnd, min(end, leaderSectionEnd))
         requiredLogEnd = max(requiredLogEnd, highWatermark)
-        // Do not count a response as progress after a long pause. The leader may have removed tombstones during the
-        // pause, so this attempt to build the new log must still be abandoned.
+        // If reading from the leader has paused for too long, the leader may have removed tombstones in the meantime.
+        // Do not update `progress` in that case, so that `nextStep` still abandons the new log.
         guard progress.isUninterrupted(deleteRetention: .zero, now: now) else { return }
         progress.advanced(to: copiedEnd, now: now)
     }
 
-    /// Records that a read from the leader has failed. The next step is to check again with the leader whether the log
-    /// has diverged. The response to that check provides the leader's current log start offset.
+    /// Records that a read from the leader has failed. The next step is to check again with the leader whether the
+    /// follower's current log has diverged. The response to that check provides the leader's current log start offset.
     public mutating func readFailed() {
         if phase == .reading { phase = .comparing }
     }

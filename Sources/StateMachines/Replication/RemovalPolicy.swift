@@ -12,17 +12,17 @@ public struct PartitionLeadership: Hashable, Sendable {
     }
 }
 
-/// The reason why a broker or an offline command removes or rewrites records, with the evidence for that reason
-/// (decision 0507).
+/// The reason why a broker or an offline command removes or rewrites records (decision 0507). The associated values
+/// hold the evidence for the reason, such as the leader whose response requires the removal.
 ///
-/// No reason depends on the ISR or on the eligible leader replicas, because a broker's view of these sets can be
-/// outdated.
+/// A removal is never justified by the ISR or by the eligible leader replicas, because a broker's view of these sets
+/// can be outdated.
 public enum RemovalReason: Equatable, Sendable {
     /// The leader has reported that this log diverges from the leader's log, so the records after the divergence must
     /// be truncated (KIP-595).
     case diverged(PartitionLeadership, mayBeCommitted: Bool)
-    /// The follower cannot continue fetching from the end of its log, because its log lies outside the leader's log.
-    /// The follower discards its log, and starts an empty log at an offset that the leader has returned.
+    /// The follower cannot continue fetching, because its log end offset is outside the offset range of the leader's
+    /// log. The follower discards its log, and starts an empty log at an offset that the leader has returned.
     case outsideLeaderLog(PartitionLeadership, mayBeCommitted: Bool)
     /// The leader has returned this log start offset, so the follower deletes the records below it.
     case leaderLogStart(PartitionLeadership, Offset)
@@ -52,12 +52,12 @@ public enum RemovalReason: Equatable, Sendable {
     /// The follower has rebuilt its log from the leader's batches, and replaces its old log with the new log. The new
     /// log is synced to disk and ends at the offset `end`.
     case rebuilt(PartitionLeadership, end: Offset)
-    /// The committed metadata has deleted the topic, or has reassigned the replica.
+    /// The committed metadata shows that the topic was deleted, or that the replica was reassigned to another broker.
     case unassigned
     /// The metadata does not assign the log to this broker, but no metadata record shows that the replica was removed.
     case stray
-    /// A corrupt field of a batch header is corrected, and the batch keeps its records. The field contradicts the
-    /// segment's manifest, the neighboring batches or the metadata.
+    /// A corrupt field of a batch header is rewritten, and the batch keeps its records. The field counts as corrupt
+    /// because it contradicts the neighboring batches, the metadata, or the manifest that describes the log segment.
     case headerRepair
     /// Log recovery has found invalid bytes that can result from a write which a power loss interrupted. There is no
     /// evidence that these bytes were ever durable.
@@ -66,8 +66,8 @@ public enum RemovalReason: Equatable, Sendable {
     case corruption
     /// Recovery has found segments below the log's start, whose deletion a crash has interrupted.
     case interruptedDeletion(below: Offset)
-    /// A rebuild has replaced this log with a new log. A crash then interrupted the move of this old log to the
-    /// set-aside store, where the broker keeps removed records.
+    /// The log is an old log that a rebuild from the leader has already replaced. The broker crashed while it was
+    /// moving this old log to the set-aside store, where the broker keeps removed records.
     case interruptedRebuild
     /// The log on disk has no topic ID, so the broker cannot determine which topic the log belongs to.
     case missingTopicID
@@ -110,8 +110,8 @@ public struct RemovalPolicy: Sendable {
         /// The records must stay for now. Deletions are suspended after a recovery of the metadata quorum, until an
         /// operator confirms that recovery (docs/design/quorum.md).
         case postpone
-        /// The records must stay, because the reason for the removal comes from an outdated leader or does not cover
-        /// these offsets.
+        /// The records must not be removed. Either the removal was requested by a leader that the replica no longer
+        /// follows, or the `RemovalReason` justifies only the removal of lower offsets.
         case refuse
 
         public var isPermitted: Bool { self == .delete || self == .setAside }
@@ -181,8 +181,8 @@ public struct RemovalPolicy: Sendable {
         switch reason {
         case .diverged(_, let mayBeCommitted), .outsideLeaderLog(_, let mayBeCommitted),
             .behindRemoteLog(_, let mayBeCommitted):
-            // After an unconfirmed quorum recovery, the ISR may be outdated. Even records that seem uncommitted are
-            // then set aside instead of deleted.
+            // Until an operator confirms a quorum recovery (`isDeletionHeld`), the ISR may be outdated, so records that
+            // seem uncommitted may have been committed. Keep a copy of them on disk (`.setAside`) in that case.
             return isDeletionHeld || isSetAsideEnabled && mayBeCommitted ? .setAside : .delete
         case .mirrorCut, .rebuilt:
             // Keep the removed records in the set-aside store, because a follower cannot rule out that its leader lacks

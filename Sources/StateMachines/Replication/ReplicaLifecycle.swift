@@ -23,8 +23,8 @@ public struct ReplicaLifecycle: Equatable, Sendable {
     ///     serving, building ◀─▶ truncating
     public enum State: Equatable, Sendable {
         case serving
-        /// A new log is being written beside the current log. The current log still serves reads, accepts appends and
-        /// counts in every election.
+        /// A new log is being written beside the current log. The current log still serves reads and accepts appends,
+        /// and the replica takes part in leader elections with the current log.
         case building(Source)
         /// The new log is about to replace the current log. Appends wait for the final sync of the new log.
         case swapping(Source)
@@ -49,16 +49,16 @@ public struct ReplicaLifecycle: Equatable, Sendable {
     public var isSwapping: Bool { if case .swapping = state { true } else { false } }
     public var isTruncating: Bool { if case .truncating = state { true } else { false } }
 
-    /// True while the log is being swapped or truncated. During that time, no truncation may start, and a follower must
-    /// not fetch.
+    /// True while the log is being truncated, or is being replaced by a newly built log. During that time, no further
+    /// truncation may start, and a follower must not fetch.
     public var isPaused: Bool { isSwapping || isTruncating }
 
     // MARK: Replacements
 
-    /// Returns true if a rebuild of the log from the leader may start now. A rebuild normally waits until a move
-    /// between log directories has completed. The move of a damaged log cannot complete, so the rebuild does not wait.
-    /// The caller must then discard the partly copied log of the move, and rebuild the log in the move's target
-    /// directory.
+    /// Returns true if the replica may now start to rebuild its log from the leader's log. If the log is being moved to
+    /// another log directory, the rebuild normally waits for that move. A damaged log is the exception, because its
+    /// move can never complete. In that case, the caller must discard the move's partial copy, and rebuild the log in
+    /// the move's target directory.
     public func mayStartRebuild(isLogDamaged: Bool) -> Bool {
         state == .serving || state == .building(.ownLog) && isLogDamaged
     }
@@ -76,8 +76,8 @@ public struct ReplicaLifecycle: Equatable, Sendable {
         return true
     }
 
-    /// Unblocks appends after the swap of the new log and the current log has failed. The new log is kept. Does nothing
-    /// if no swap has begun.
+    /// Unblocks appends after a failed attempt to replace the current log with the newly built log. The new log is
+    /// kept. Does nothing if no such attempt is in progress.
     public mutating func swapInterrupted() {
         if case .swapping(let source) = state { state = .building(source) }
     }

@@ -21,8 +21,8 @@ public struct ReplicaLocation: Hashable, Comparable, Sendable {
     }
 }
 
-/// A log directory of a broker whose replicas acknowledge records much later than the other replicas of their
-/// partitions.
+/// A slow log directory of a broker. The replicas in that directory acknowledge records much later than the other
+/// replicas of the same partitions.
 public struct SlowReplica: Hashable, Sendable, CustomStringConvertible {
     public enum Cause: Hashable, Sendable {
         /// The syncs of the log directory at `path` are slow. A lack of CPU time also prolongs the measured syncs.
@@ -34,13 +34,13 @@ public struct SlowReplica: Hashable, Sendable, CustomStringConvertible {
 
     public let location: ReplicaLocation
     public let cause: Cause
-    /// The latest measured acknowledgement latency of the slow replicas.
+    /// The latest measured acknowledgement latency of the replicas in the slow log directory.
     public let latency: Duration
-    /// The acknowledgement latency of the other replicas, at the time when `latency` was measured.
+    /// The acknowledgement latency of the same partitions' other replicas, which was compared with `latency`.
     public let reference: Duration
-    /// True if this log directory became slow just after another slow broker had given up its partition leaderships and
-    /// then recovered. The load of the transferred partitions is then the likely cause, so transferring their
-    /// leadership again would not help.
+    /// True if the slowness appears to move with the partition leaderships: another slow broker gave up its leaderships
+    /// and recovered, and this log directory became slow just afterwards. The load of the transferred partitions is
+    /// then the likely cause, so transferring their leadership again would not help.
     public let followsLeadership: Bool
 
     public var description: String {

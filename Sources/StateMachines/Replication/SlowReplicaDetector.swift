@@ -3,27 +3,29 @@ public import Model
 /// The state machine that finds slow disks and slow links among the replicas of the partitions that one broker leads
 /// (docs/design/replication.md).
 ///
-/// In each interval, every partition with writes casts a vote on each of its replicas. The replica is an *outlier* if
-/// its latency is at least `threshold`, and at least `outlierFactor` times the median of the partition's replicas. If
-/// all replicas are slow, the median is high, and no replica is an outlier. The votes are counted per
-/// *location*, which is one log directory of one broker. A partition with few writes therefore benefits from the
-/// measurements of the other partitions.
+/// In each interval, the detector compares the replicas of every partition that has writes. A replica is an *outlier*
+/// if its latency is at least `threshold`, and at least `outlierFactor` times the median of the partition's replicas.
+/// If all replicas are slow, the median is high, and no replica is an outlier. Each result counts as one *vote* on the
+/// replica's *location*, which is one log directory of one broker. A partition with few writes therefore benefits from
+/// the measurements of the other partitions.
 ///
 ///     healthy ── an outlier ─▶ suspected ── an outlier for `detectionTime` ─▶ slow
 ///        ▲◀── enough normal intervals ─┘                                       │
 ///        └◀───────────────────── no outlier for the hold time ─────────────────┘
 ///
-/// The hold time doubles whenever a location becomes slow again, which limits how often its ISRs change.
+/// The hold time doubles whenever a location becomes slow again, which limits how often the location's replicas leave
+/// and join ISRs.
 ///
 /// A follower in another rack may have a high latency because of its distance. Unless that follower reports slow syncs,
 /// it is an outlier only if its latency is also `outlierFactor` times its own *baseline*, which is the lowest latency
 /// that it has sustained.
 ///
-/// A disk that blocks writes also blocks the leader's event loop, so all followers seem to be as slow as the leader.
-/// The leader's own latency is therefore also compared with a *reference* latency that another broker has reported.
+/// If the leader's disk blocks writes, it also blocks the leader's event loop, so all followers seem to be as slow as
+/// the leader. The leader's own latency is therefore also compared with a *reference* latency that another broker has
+/// reported.
 ///
-/// A partition with a heavy load makes each broker slow that leads it. The detector recognizes this case when a
-/// location becomes slow while a former slow leader has just recovered.
+/// If a partition has a heavy load, any broker that leads the partition becomes slow. The detector assumes this cause
+/// if a location becomes slow just after a former slow leader has recovered.
 public struct SlowReplicaDetector: Sendable {
     static let outlierFactor = 4
     /// How long a log directory's latency must stay abnormally high before the directory counts as slow. A shorter
@@ -35,9 +37,9 @@ public struct SlowReplicaDetector: Sendable {
     /// how long a slow directory must have normal latencies before it counts as healthy again. The hold time doubles
     /// each time the directory becomes slow again.
     static let relapseWindow = Duration.seconds(600)
-    /// The amount by which a log directory's score rises after an interval with abnormally high latency. The score
-    /// falls by one after a normal interval. The score therefore grows if more than a quarter of the intervals are
-    /// abnormal.
+    /// The amount by which a log directory's slowness score rises after an interval with abnormally high latency. The
+    /// score falls by one after a normal interval. With this value, the score grows over time if more than a quarter of
+    /// the intervals are abnormal.
     private static let outlierScore = 3
     /// The minimum score at which a log directory's high latency counts as persistent. The score rises after each
     /// interval with abnormally high latency. Below this score, such an interval neither marks the directory as slow
@@ -61,12 +63,13 @@ public struct SlowReplicaDetector: Sendable {
         }
     }
 
-    /// The lowest latency that a follower has sustained for two consecutive measurements. A single measurement can be
-    /// too low, because a pipelined Fetch request restarts the timer with which the leader measures the follower's
-    /// latency.
+    /// The lowest latency that a follower has sustained for two consecutive measurements. Two measurements are required
+    /// because a single measurement can be too low. That happens when a pipelined Fetch request restarts the leader's
+    /// latency timer for the follower.
     private struct Baseline {
         var latest: Duration
-        /// The lowest latency that the follower has sustained, or nil until the follower has been measured twice.
+        /// The lowest latency that the follower has sustained for two consecutive measurements, or nil until the
+        /// follower has been measured twice.
         var lowest: Duration?
     }
 
@@ -82,8 +85,8 @@ public struct SlowReplicaDetector: Sendable {
         var holdTime = SlowReplicaDetector.holdTimeMin
         /// The time at which the log directory last stopped counting as slow.
         var recoveredAt: Instant?
-        /// The last time at which this log directory's own broker reported that the directory is slow in the partitions
-        /// that the broker leads.
+        /// The last time at which the broker that has this log directory reported the directory as slow. That broker
+        /// measures the directory in the partitions that it leads.
         var confirmedAt: Instant?
         var followsLeadership = false
         var cause = SlowReplica.Cause.link
@@ -108,9 +111,9 @@ public struct SlowReplicaDetector: Sendable {
     private var slowSyncs: (current: Set<ReplicaLocation>, previous: Set<ReplicaLocation>) = (
         [], []
     )
-    /// The latencies of healthy replicas that other brokers have reported in the current and in the previous interval.
-    /// Each key is a leader that the reporting broker has found to be slow. The detector compares that leader's latency
-    /// with the reported value.
+    /// Reference latencies from other brokers, for the current and for the previous interval. A broker that finds a
+    /// leader to be slow reports the latency of healthy replicas. The key is that leader's broker ID. The detector
+    /// compares the leader's latency with the reported latency.
     private var references: (current: [BrokerID: Duration], previous: [BrokerID: Duration]) = (
         [:], [:]
     )
@@ -178,14 +181,15 @@ public struct SlowReplicaDetector: Sendable {
         histories[location]?.cause = .disk(path: path)
     }
 
-    /// Records the latency of healthy replicas, as measured by another broker that has found `leader` to be slow.
+    /// Stores a report from another broker that has found `leader` to be slow. `latency` is the latency that the
+    /// reporting broker has measured for healthy replicas. The detector compares the latency of `leader` with it.
     public mutating func referenceReported(_ latency: Duration, for leader: BrokerID) {
         references.current[leader] = latency
     }
 
-    /// Marks a follower's log directory as slow, because the follower's broker has reported that its own disk is slow
-    /// in the partitions that it leads. Without this mark, the slow broker would rejoin the ISR of a partition right
-    /// after handing over that partition's leadership.
+    /// Marks a follower's log directory as slow, because the follower's broker has reported its own disk as slow. That
+    /// broker has detected the slow disk in the partitions that it leads, and hands over their leadership. Without this
+    /// mark, the slow broker would rejoin the ISR of such a partition right after the handover.
     public mutating func slowDiskConfirmed(
         at location: ReplicaLocation, path: String, latency: Duration, reference: Duration,
         now: Instant
@@ -255,8 +259,8 @@ public struct SlowReplicaDetector: Sendable {
 
     // MARK: Queries
 
-    /// True if no log directory is suspected, slow or recently slow. Latencies below `threshold` then have no effect on
-    /// the detector.
+    /// True if no log directory is slow, is suspected of being slow, or was slow recently. Latencies below `threshold`
+    /// then have no effect on the detector.
     public var isIdle: Bool { histories.isEmpty }
 
     public func isSlow(_ location: ReplicaLocation) -> Bool {

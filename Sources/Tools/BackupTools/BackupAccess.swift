@@ -104,11 +104,11 @@ package struct BackupAccess: Sendable {
         return try await perform { $0.findPoint(at: time, then: $1) }
     }
 
-    /// Reads the backup objects that a restore needs, and passes each object to `body`. The result also reports the
-    /// offset ranges that are lost because of damaged objects.
+    /// Reads the backup objects that a restore needs, and passes each object to `body`. `body` also receives the offset
+    /// ranges that are lost because of damaged objects.
     ///
-    /// - Parameter readsChunks: Whether to download the records too. Otherwise only missing objects and corrupt
-    ///   manifests are noticed.
+    /// - Parameter readsChunks: Whether to download the records too. If false, only each object's manifest (its table
+    ///   of contents) is read, so only missing objects and corrupt manifests are detected.
     func read(
         _ selection: RestoreSelection, in sequences: Range<Int64>, of chain: ChainListing,
         readsChunks: Bool = true,
@@ -154,7 +154,8 @@ package struct BackupAccess: Sendable {
     func requireAcceptance(
         of verdict: RestoreVerdict, _ arguments: Arguments, outcome: String = "Nothing was restored"
     ) async throws(ToolFailure) {
-        // A loss whose topic is unknown is listed under an empty topic name. The pattern `.*` matches that name.
+        // If the topic of some lost records is unknown, `names` contains an empty name. The user can accept such a loss
+        // with the pattern `.*`, which also matches the empty name.
         let names = verdict.topicsWithLosses
         let rejected = Set(names).subtracting(try Self.accepted(among: names, arguments))
         guard !rejected.isEmpty else { return }
@@ -178,7 +179,8 @@ package struct BackupAccess: Sendable {
         return Set(topics.filter { pattern.matches($0.text) })
     }
 
-    /// Returns the error for a damaged backup object. The error names the latest restore point before that object.
+    /// Returns the error for a damaged backup object. The error message names the latest restore point that was written
+    /// before the damaged object.
     func explanation(of damage: ObjectDamage) async throws(ToolFailure) -> BackupError {
         try await perform { location, then in
             location.explain(damage.error, at: damage.object) { then(.success($0)) }

@@ -26,8 +26,8 @@ package enum BackupCommand: Tool {
         "from", .value("url"),
         "The backup to list, verify or test: s3://bucket/prefix or file:///path.")
     private static let clientFlags = [Flag.bootstrapServer, Flag.commandConfig]
-    /// The beginning of the error message with which `list` and `verify` report that a restore of the newest restore
-    /// point would lose records.
+    /// The first words of an error message of the subcommands `list` and `verify`. They print the message if a restore
+    /// from the newest restore point would lose records.
     private static let verdictOutcome = "A restore of the newest point would stop"
 
     package static func run(
@@ -118,8 +118,8 @@ package enum BackupCommand: Tool {
             verdict.print(to: output, isQuick: isQuick)
         }
         try await backup.requireAcceptance(of: verdict, arguments, outcome: verdictOutcome)
-        // Fail if this backup chain or a later chain is damaged, because the newest restore point may be in an
-        // unreadable object at the end of the damaged chain.
+        // Fail if the backup chain with the newest readable restore point, or a later chain, is damaged. A newer
+        // restore point may then be in an unreadable object at the end of the damaged chain.
         return damagedChain < chain.number ? ExitCode.success : ExitCode.failure
     }
 
@@ -258,7 +258,8 @@ package enum BackupCommand: Tool {
 }
 
 extension ObjectDamage {
-    /// A sentence that names the affected topics, with a leading space. Empty if these topics are unknown.
+    /// A sentence that names the topics whose records were in the damaged backup object, with a leading space. The
+    /// string is empty if these topics are unknown.
     fileprivate var topicsSentence: String {
         guard let topics else { return "" }
         return topics.isEmpty

@@ -22,8 +22,8 @@ final class BackupMonitor: Sendable {
         /// The time of the newest restore point whose objects have been read back and verified, as wall-clock time and
         /// as monotonic time.
         var verified: (time: Timestamp?, ageOrigin: Instant) = (nil, SystemClock.monotonic())
-        /// The number of the newest damaged backup chain and a description of its damage. Reset to nil once a later
-        /// chain has a verified restore point.
+        /// The sequence number of the newest damaged backup chain, and a description of the damage. The value is reset
+        /// to nil once a later chain has a verified restore point.
         var damage: (chain: Int64, description: String)?
         /// The last failure since the newest restore point.
         var problem: String?
@@ -66,7 +66,8 @@ final class BackupMonitor: Sendable {
 
     var newestPointTime: Timestamp? { state.withLock { $0.newestPointTime } }
 
-    /// A message for the user if the newest restore point has left partitions out.
+    /// A message for the user if the backup could not read some partitions completely for its newest restore point. Nil
+    /// otherwise.
     var unreadPartitionsSentence: String? { state.withLock { $0.unreadSentence } }
 
     /// Converts a past wall-clock time to the corresponding time on the monotonic clock.

@@ -89,9 +89,9 @@ package struct ClusterRestore: Sendable {
     /// The ID of the new cluster.
     package var clusterID: String { chosenClusterID ?? plan.clusterID }
 
-    /// Whether the user has specified the new cluster's ID. A generated ID depends on the restore point and the replica
-    /// placement, so nodes that were restored differently reject each other. A specified ID does not provide that
-    /// protection.
+    /// True if the user has specified the new cluster's ID. By default, the restore derives the ID from the restore
+    /// point and the replica placement. Nodes that were restored with different options then have different cluster IDs
+    /// and reject each other. An ID from the user does not provide that protection.
     var hasChosenClusterID: Bool { clusterID != plan.clusterID }
 
     /// The first records of the new cluster's metadata log.

@@ -24,7 +24,8 @@ struct RestoreAttachment: Sendable {
     /// For each partition whose older records stay in the bucket, the offset, the leader epochs and the producer state
     /// with which its local log starts.
     private(set) var localStarts: [LogID: LogContinuation] = [:]
-    /// The configs that keep the new cluster from changing the bucket, and from reading beyond the restore point.
+    /// The config records for the new cluster that keep it from changing the original cluster's tiered storage bucket,
+    /// and from reading remote records that were written after the restore point.
     private(set) var configs: [ConfigRecord] = []
     /// The lines of output that describe which records stay in the bucket.
     private(set) var report: [String] = []
@@ -111,10 +112,11 @@ struct RestoreAttachment: Sendable {
 
     // MARK: Selecting the segments
 
-    /// The oldest part of a partition's log, which remote segments cover without a gap from the log start offset on.
+    /// The oldest part of a partition's log that can be read from remote segments. This part begins at the log start
+    /// offset and has no offset gap.
     private struct RemotePrefix {
         let size: Int64
-        /// The manifest of the last of these remote segments.
+        /// The manifest of the last remote segment in this part of the log.
         let manifest: SegmentManifest
         /// The offset, the leader epochs and the producer state at the end of the last remote segment.
         let state: LogContinuation
@@ -190,8 +192,9 @@ struct RestoreAttachment: Sendable {
         report.append("Warning: \(error.description)")
     }
 
-    /// Returns the partitions whose last remote segment ends with the same batch that the backup has at that offset.
-    /// Equal batches show that the bucket and the backup have the same history up to that offset.
+    /// Compares the last batch of each partition's remote segments (`prefixes`) with the batch at the same offset in
+    /// the backup. Returns the partitions for which the two batches are equal. Equal batches show that the tiered
+    /// storage bucket and the backup have the same history up to that offset.
     private mutating func confirm(
         _ prefixes: [LogID: RemotePrefix], of partitions: [RestorePoint.Partition],
         _ source: LocatedPoint, in backup: BackupAccess
@@ -225,8 +228,8 @@ struct RestoreAttachment: Sendable {
         in bucket: Bucket
     ) async -> Result<Bool, RemoteStorageError> {
         let batch: SharedBytes
-        // If the backup's batch is invalid, report only that it does not match the remote segment. The restore reports
-        // the error later, when it writes that batch to disk.
+        // Treat an invalid batch in the backup as a mismatch with the remote segment, not as an error. The restore
+        // reports the error later, when it writes that batch to disk.
         do { batch = try chunk.batches(in: offsets) } catch { return .success(false) }
         let size = manifest.segmentSize
         guard !batch.isEmpty, batch.count <= size else { return .success(false) }

@@ -5,7 +5,8 @@ internal import TextFormats
 internal import TieredBucket
 package import ToolKit
 
-/// `martlet restore`: fills a node's directories from a backup, or restores topics into a running cluster.
+/// `martlet restore`: fills the directories of a node of a new cluster from a backup, or restores single topics into a
+/// running cluster.
 package enum RestoreCommand: Tool {
     package static let name = "restore"
     package static let summary = "Restore a node of a new cluster, or single topics, from a backup."
@@ -108,9 +109,11 @@ package enum RestoreCommand: Tool {
         return ExitCode.success
     }
 
-    /// Throws unless `--time` is the exact time of the restore point, which ensures that all nodes restore the same
-    /// point. Without `--time`, each node would restore the point that is the newest when its restore runs. With an
-    /// explicit `--cluster-id`, the nodes would detect that their restore points differ only after they have started.
+    /// Throws unless `--time` is the exact time of the restore point, which ensures that all nodes use the same restore
+    /// point. Without `--time`, each node would use the restore point that is the newest when its restore runs.
+    ///
+    /// This check is needed with `--cluster-id`. The nodes then have the same cluster ID even if their restore points
+    /// differ, and would detect the difference only after they have started.
     private static func requireExactTime(of restore: ClusterRestore, _ arguments: Arguments)
         throws(ToolFailure)
     {

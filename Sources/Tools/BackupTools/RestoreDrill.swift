@@ -201,9 +201,9 @@ struct RestoreDrill {
     }
 }
 
-/// The comparison of the same offsets of a partition in the restored cluster and in the source cluster. Aborted records
-/// are compared too, because the restore aborts the transactions that the source committed only after the restore
-/// point.
+/// A comparison of a partition's records in the restored cluster with the records at the same offsets in the source
+/// cluster. The comparison includes aborted records. The reason is that the restore aborts every transaction that was
+/// open at the restore point, even if the source cluster has committed that transaction later.
 private struct RecordComparison {
     private(set) var equalCount: Int64 = 0
     /// The first offset at which a record of the source cluster is missing or different in the restored log.

@@ -11,8 +11,8 @@ internal import ToolKit
 /// One topic that is restored into a running cluster. This type describes the topic's content in the restore point, and
 /// creates and configures the new topic.
 struct RestoredTopic {
-    /// The base value of the topic's `max.message.bytes` while the topic is being restored. The value must be large
-    /// enough for the topic's largest record.
+    /// The topic's `max.message.bytes` during the restore, before a number that identifies the restore is added. The
+    /// value must be large enough for the topic's largest record.
     private static let recordBytesMax: Int64 = 64 << 20
     private static let sizeLimitKey = "max.message.bytes"
 
@@ -49,8 +49,9 @@ struct RestoredTopic {
 
     var groups: Set<Identifier> { Set(groupOffsets.values.flatMap(\.keys)) }
 
-    /// The records that the restore appends to the first partition after the backed-up records. Only the schema
-    /// registry's topic has such records, which reserve schema IDs.
+    /// The extra records that the restore appends to the topic's first partition, after the records from the backup.
+    /// Only the schema registry's topic gets extra records. They keep the registry from reusing the schema IDs that
+    /// were assigned after the restore point.
     var closingRecords: [Record] {
         guard name == SchemaIDs.topic else { return [] }
         return point.schemaIDReservations.enumerated().map { index, entry in
@@ -60,8 +61,8 @@ struct RestoredTopic {
         }
     }
 
-    /// A number that identifies this restore, so that `--resume` never writes to a topic that this restore has not
-    /// created.
+    /// A number that identifies this restore. `--resume` uses the number to verify that an interrupted run of the same
+    /// restore has created the target topic, and thus never writes to an unrelated topic.
     private var identity: Int64 {
         point.time.rawValue &+ (partitions.map(\.id).min()?.rawValue ?? 0)
     }
@@ -148,9 +149,9 @@ struct RestoredTopic {
         return producers[target] == String(producerID.rawValue)
     }
 
-    /// Completes the restore of the topic. Sets the log start offsets, and replaces the temporary configs with the
-    /// topic's original configs. The original retention configs are not restored. Other producers can write to the
-    /// topic afterwards.
+    /// Completes the restore of the topic. Sets the log start offsets, and replaces the configs that the topic had
+    /// during the restore with the topic's original configs, except for the `retention.*` configs. After this call,
+    /// other producers can write to the topic.
     func finish(_ admin: Admin, keepsOffsets: Bool) async throws(ToolFailure) {
         let starts = partitions.filter { keepsOffsets && $0.cut.offsets.lowerBound > .zero }.map {
             (

@@ -144,8 +144,9 @@ struct TopicRestore {
         }
     }
 
-    /// Checks that the cluster can receive all topics, and throws otherwise. Also finds the offsets that an interrupted
-    /// restore has reached. Returns the topics that must be created, and changes nothing in the cluster.
+    /// Checks that all topics can be restored into the cluster, and throws otherwise. If an interrupted restore is
+    /// resumed, also passes the end offsets of the existing topics to `writer`. Returns the topics that must be
+    /// created, and changes nothing in the cluster.
     private func checkTargets(
         of writer: inout TopicWriter, _ admin: Admin, _ replicationFactor: Int?
     )
@@ -203,7 +204,8 @@ struct TopicRestore {
         }
     }
 
-    /// Commits the offsets of a topic's groups, and returns the groups whose offsets were not committed.
+    /// Commits the restored offsets of the consumer groups that read `topic`. Returns the groups for which the commit
+    /// has failed.
     private func restoreGroups(of topic: RestoredTopic, _ writer: TopicWriter, _ admin: Admin) async
         -> [Identifier]
     {

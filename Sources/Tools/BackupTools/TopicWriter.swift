@@ -14,15 +14,16 @@ struct TopicWriter {
         let partition: TopicPartition
         let keepsOffsets: Bool
         var rewriter: PartitionRewriter
-        /// The last record in the target partition, until the writer has compared that record with the backup. The
-        /// value is set only when an interrupted restore that does not preserve offsets is resumed. The comparison is
-        /// needed because another producer may have written to the topic.
+        /// The last record in the target partition when an interrupted restore is resumed. The writer compares this
+        /// record with the backup, to detect whether another producer has written to the topic. The value is nil after
+        /// that comparison, and is always nil if the restore preserves the original offsets.
         var unchecked: ConsumerRecord?
     }
 
     private static let pendingBytesMax = 16 << 20
-    /// The estimated memory that one chunk of backup data uses in addition to its records. A chunk refers to a buffer
-    /// of a larger download, and keeps part of that download in memory.
+    /// The estimated memory overhead of one chunk (a run of one partition's batches from the backup), beyond its
+    /// records. The chunk's bytes are a slice of a larger download buffer, so the chunk keeps other downloaded bytes in
+    /// memory too.
     private static let chunkOverheadBytes = 16 << 10
     /// The estimated memory overhead of one record beyond its key, value and headers.
     private static let recordOverheadBytes = 100
@@ -42,7 +43,7 @@ struct TopicWriter {
 
     /// Registers the partitions of a topic with this writer, so that the writer can restore their records.
     ///
-    /// - Parameter ends: The end offsets that an interrupted restore has reached.
+    /// - Parameter ends: If an interrupted restore is resumed, the current end offsets of the target partitions.
     mutating func begin(
         _ topic: RestoredTopic, keepsOffsets: Bool, ends: [TopicPartition: Int64] = [:],
         lastRecords: [TopicPartition: ConsumerRecord] = [:]
@@ -87,7 +88,7 @@ struct TopicWriter {
         }
     }
 
-    /// Produces the records that are still buffered to the cluster.
+    /// Sends the remaining buffered records to the cluster.
     mutating func finish() async throws(ToolFailure) {
         let unchecked = targets.sorted { $0.key < $1.key }.compactMap(\.value.unchecked)
         if let written = unchecked.first { throw Self.difference(at: written) }
@@ -125,7 +126,7 @@ struct TopicWriter {
         if let failure { throw Self.interruption(failure) }
     }
 
-    /// Writes batches in order. Returns the description of a failure, or nil after a success.
+    /// Produces `batches` to `partition` in order. Returns an error message, or nil if all batches were written.
     private static func write(
         _ batches: [PartitionRewriter.Batch], to partition: TopicPartition, _ admin: Admin,
         timeout: Duration
@@ -160,7 +161,7 @@ struct TopicWriter {
         topic.partitions.reduce(0) { $0 + (targets[$1.id]?.rewriter.recordCount ?? 0) }
     }
 
-    /// Returns the offsets in the new topic at which each group continues.
+    /// Returns, for each consumer group, the offsets in the restored topic at which the group must resume consuming.
     func groupOffsets(of topic: RestoredTopic) -> [Identifier: [TopicPartition: CommittedOffset]] {
         var offsets: [Identifier: [TopicPartition: CommittedOffset]] = [:]
         for target in topic.partitions.compactMap({ targets[$0.id] }) {

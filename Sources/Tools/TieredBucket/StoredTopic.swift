@@ -31,9 +31,10 @@ package struct StoredTopic {
     /// One message for each segment that is marked as deleted and still has a manifest, but is damaged.
     package var damageOfDeletedSegments: [String] = []
 
-    /// True if the bucket appears to have lost segment manifests, as after an incomplete copy of the bucket. That is
-    /// the case if a segment has no manifest and no intact segment covers its start offset. A single such segment at
-    /// the end of a partition is ignored, because an interrupted upload explains it.
+    /// True if the bucket appears to have lost segment manifests, for example because the bucket was copied
+    /// incompletely. That is the case if a segment has no manifest and no intact segment contains the segment's start
+    /// offset. A single such segment at the end of a partition is ignored, because an interrupted upload also leaves a
+    /// segment without a manifest.
     package var lacksManifests: Bool {
         let intact = Dictionary(grouping: segments, by: \.partition)
         return Dictionary(grouping: unfinished, by: \.partition).contains { partition, names in
@@ -81,9 +82,9 @@ package struct StoredTopic {
         return runs
     }
 
-    /// Returns the segment after which the partition's log continues, which is the last segment of the highest leader
-    /// epoch. This segment need not have the highest end offset, because a segment whose records an unclean election
-    /// has discarded can end later.
+    /// Returns the partition's newest remote segment, which is the last segment of the highest leader epoch. New
+    /// records are appended after that segment. Another segment can have a higher end offset, if an unclean election
+    /// has discarded that other segment's records.
     package static func newest(among segments: [Segment]) -> Segment? {
         segments.max {
             ($0.metadata.lastEpoch, $0.metadata.endOffset) < (

@@ -82,8 +82,8 @@ enum ConsoleCommand: Tool {
         } catch {
             throw .failed(error.description)
         }
-        // If a flag is absent, use the equivalent node setting from the client properties. These settings must work
-        // here too, because the console's messages refer to them.
+        // If a flag is absent, read the equivalent `console.*` node setting from the client properties. The console's
+        // messages name these settings, so the settings must also work when the console runs as this separate command.
         func values(_ flag: String, or setting: String) -> [String] {
             let listed = (properties[setting] ?? "").split { $0 == "," || $0 == " " }
             return arguments.has(flag) ? arguments.values(flag) : listed.map(String.init)

@@ -14,8 +14,9 @@ extension BackupSession {
     /// were left out as unreadable.
     package mutating func beginPass() { leftOut = [] }
 
-    /// Receives the high watermarks up to which the backup will fetch the logs. Records which partitions are still
-    /// empty, and plans the fetches that compare earlier backups with the leaders' logs.
+    /// Receives the high watermarks up to which the backup will fetch the partition logs, and records which partitions
+    /// are still empty. Also plans the extra fetches that check whether the leaders still have the batches that were
+    /// backed up earlier.
     package mutating func receive(
         highWatermarks: [TopicPartition: Offset], in topology: ClusterTopology, now: Timestamp
     ) {
@@ -32,7 +33,7 @@ extension BackupSession {
     }
 
     /// The partitions that have never had a record according to their leaders, in ascending order. The list omits the
-    /// partitions that were left out as unreadable.
+    /// partitions that the backup has left out of the next restore point because it could not read them.
     package var emptyPartitions: [TopicPartition] {
         includedPartitions.filter { trackers[$0]?.emptyLog != nil }
     }
@@ -74,7 +75,7 @@ extension BackupSession {
         }
     }
 
-    /// Stores the list of unread partitions in the `BackupState` of the new restore point. These are the partitions
+    /// Sets `unreadPartitions` in the `BackupState` of the new restore point. The unread partitions are the partitions
     /// that the backup has left out of the restore point because it could not read them.
     mutating func recordUnreadPartitions() {
         state.unreadPartitions = [:]

@@ -10,8 +10,9 @@ extension BackupSession {
         var isInvalid = false
     }
 
-    /// The end offsets and group offsets of a restore point that is not confirmed yet. All brokers must still confirm
-    /// that the backup has read these offsets from the current partition leaders.
+    /// The log end offsets and the committed group offsets of a proposed restore point. Before the backup accepts the
+    /// restore point, all brokers must confirm that the leaders from which the backup has read are still the current
+    /// partition leaders.
     package struct Candidate {
         fileprivate var cuts: [LogID: LogCut] = [:]
         fileprivate var groupOffsets: [GroupPartition: GroupOffset] = [:]
@@ -95,13 +96,13 @@ extension BackupSession {
     /// Accepts `candidate` as the new restore point, which the next backup object will store.
     ///
     /// - Parameters:
-    ///   - fetchedOffsets: The committed offsets that were fetched from the group coordinators before the attempt. They
-    ///     are used only if `readsOffsetsTopic` is false.
-    ///   - time: A time after the last reading of the high watermarks, so that the point contains nothing that was
-    ///     written later.
-    ///   - interval: The configured time between two restore points. A much longer time is recorded as an outage of the
-    ///     backup.
-    ///   - warnings: Messages for the user that apply only to this point.
+    ///   - fetchedOffsets: The committed group offsets that were fetched from the group coordinators before the search
+    ///     for `candidate` began. These offsets are used only if `readsOffsetsTopic` is false.
+    ///   - time: The time of the restore point. This time must be after the high watermarks were last read, so that the
+    ///     restore point contains no record that was written after `time`.
+    ///   - interval: The configured time between two restore points. If the actual time is much longer, the backup
+    ///     records an outage.
+    ///   - warnings: Messages for the user that apply only to this restore point.
     package mutating func commit(
         _ candidate: Candidate, fetchedOffsets: [GroupPartition: GroupOffset], time: Timestamp,
         interval: Duration, warnings: [String] = []

@@ -9,8 +9,8 @@ extension BackupSession {
     /// The maximum number of skipped offset ranges (gaps) that the backup records for one log. Beyond this limit, a new
     /// gap is merged with the last gap.
     static let gapsMax = 100
-    /// The limit on empty fetch responses while the backup checks whether a leader can serve a log's skipped offsets
-    /// again. At this limit, the backup postpones the check.
+    /// The backup periodically fetches the offsets that it has skipped as unreadable, to check whether the leader can
+    /// serve these offsets again. After this number of empty responses for one log, the backup postpones that check.
     private static let emptyResponsesMax = 4
 
     /// The partitions in which the backup has skipped unreadable offsets above the log start offset, in ascending
@@ -32,9 +32,12 @@ extension BackupSession {
 
     // MARK: Checks
 
-    /// Plans the extra fetches that examine the leaders' logs. One kind of fetch tests whether skipped offsets are
-    /// readable again. The other kind tests whether the leader still has the last batch of an earlier backup of the
-    /// partition. `highWatermarks` must have been read after `previousPoint` was taken.
+    /// Plans the extra fetches that examine the leaders' logs instead of copying records. There are two kinds:
+    ///
+    /// - A fetch that tests whether the leader can now serve offsets that the backup has skipped as unreadable.
+    /// - A fetch that tests whether the leader still has the last batch of an earlier backup of the partition.
+    ///
+    /// `highWatermarks` must have been read after the previous restore point (`previousPoint`) was taken.
     mutating func planChecks(highWatermarks: [TopicPartition: Offset], now: Timestamp) {
         (evidence.lostBatches, evidence.compactedBatches) = ([:], [:])
         for partition in partitions {
@@ -44,9 +47,10 @@ extension BackupSession {
             let gaps = gaps(of: partition)
             if !gaps.isEmpty, probes.gapCheckTime.map({ hasWaited(since: $0, now: now) }) ?? true {
                 probes.gapCheckTime = now
-                // Fetch only the first and the last offset of each skipped range, because only these offsets are known
-                // to have failed. Some offsets in between may always have been readable. A successful fetch of such an
-                // offset would restart the copy of the log again and again.
+                // Fetch only the first and the last offset of each skipped range, because only these two offsets are
+                // known to have been unreadable. If a test fetch succeeds, the backup copies the log again. An offset
+                // inside the range may always have been readable, so testing such an offset could restart the copy
+                // endlessly.
                 probes.checks = gaps.flatMap { gap -> [LogProbes.Check] in
                     [.gap(gap, at: gap.lowerBound), .gap(gap, at: gap.upperBound - 1)]
                 }
@@ -82,9 +86,9 @@ extension BackupSession {
     /// Returns the index in `tracker.probes.checks` of the next test fetch to send to the leader, or nil if no test can
     /// run now. The backup must have copied the log up to its high watermark.
     ///
-    /// One kind of test compares the leader's log with an earlier backup copy of the partition. That test is
-    /// unnecessary if the current copy ends with the same batch as the earlier copy. That test must also wait while the
-    /// current copy lacks offsets that the earlier copy has.
+    /// An `earlierCopy` test checks whether the leader still has the last batch of an earlier backup of the partition.
+    /// The method skips that test if the current backup of the partition ends with the same batch. The method postpones
+    /// the test while the current backup lacks offsets that the earlier backup has.
     func nextCheck(of tracker: LogTracker) -> Int? {
         guard attempt == nil else { return nil }
         return tracker.probes.checks.firstIndex { check in
@@ -130,12 +134,13 @@ extension BackupSession {
         return true
     }
 
-    /// Detects lost records in compacted partitions whose last backed-up batch has been compacted on the leader
-    /// (docs/design/backup.md). The method checks that the new copy of each partition has the keys in the earlier
-    /// copy's `KeySample`.
+    /// Detects records that the source cluster has lost in compacted partitions (docs/design/backup.md). The backup
+    /// normally checks that the leader still has the last batch of the partition's earlier backup, but compaction may
+    /// have removed that batch. In that case, this method checks that the partition's new backup has the record keys
+    /// that were sampled from the earlier backup (`KeySample`).
     ///
-    /// The check must wait until the restore point's end offsets are known. The record that has replaced a sampled key
-    /// can lie beyond the high watermark that was read earlier.
+    /// Call this method only after the end offsets of the restore point are known. Before that, the newest record with
+    /// a sampled key may still lie beyond the offsets that have been copied.
     mutating func compareKeySamples(now: Timestamp) {
         for partition in includedPartitions {
             guard let id = logIDs[partition], let sample = state.keySamples[id],
@@ -166,14 +171,16 @@ extension BackupSession {
         trackers[partition]?.probes.failure = (fetch.offset, since)
         let error = BackupError(
             "\(partition) cannot be read at offset \(fetch.offset.rawValue): \(cause).")
-        // Never skip unreadable offsets in `__consumer_offsets`, which is the only log without a log ID. Some groups
-        // would be restored with older offsets, and the backup could not name these groups.
+        // Never skip unreadable offsets in `__consumer_offsets`, which is the only log without a log ID. Skipping would
+        // lose offset commits, so some groups would be restored with outdated offsets. The backup could not even report
+        // which groups are affected.
         guard attempt == nil, logIDs[partition] != nil, hasWaited(since: since, now: now) else {
             throw error
         }
         guard fetch.offset == tracker.progress.position else {
-            // The failed fetch only requested the last copied batch again, to compare that batch with the leader's log.
-            // Skip the comparison, as if retention had deleted the batch, and continue to copy the log.
+            // The failed fetch did not request new records. It requested the last copied batch again, to check that the
+            // leader still has that batch. Omit this check, as if retention had deleted the batch, and continue to copy
+            // the log.
             trackers[partition]?.confirmedEpoch = fetch.leaderEpoch
             return
         }
@@ -230,7 +237,7 @@ extension BackupSession {
     }
 }
 
-/// The batches of a fetch response up to the first batch that is corrupt.
+/// The record batches of a fetch response that precede the first corrupt batch.
 struct IntactBatches {
     let bytes: SharedBytes
     let first: RecordBatchView?

@@ -1,14 +1,14 @@
 package import Bytes
 package import Model
 
-/// The state machine that writes one chain, which is a full copy of the cluster followed by increments. The session
-/// receives the brokers' responses, and produces the chain's objects.
+/// The state machine that writes one backup chain. A chain is a series of backup objects that holds a full copy of the
+/// cluster, followed by incremental changes. The session receives the brokers' responses, and produces these objects.
 ///
 /// The session works in *rounds*. Each round produces one restore point, and has two phases:
 ///
 /// 1. A *copy pass* lists the high watermarks of all logs, and fetches each log up to its high watermark.
 /// 2. An *attempt* reads all high watermarks several more times, fetches each log up to its last high watermark, and
-///    then searches for a `ConsistentCut`.
+/// then searches for end offsets that split no transaction (a `ConsistentCut`).
 package struct BackupSession {
     /// The parameters of one partition in a Fetch request to the source cluster.
     package struct Fetch: Equatable, Sendable {
@@ -61,7 +61,8 @@ package struct BackupSession {
     /// Kafka's default of `delete.retention.ms`.
     private static let defaultTombstoneRetention = Duration.hours(24)
     /// If the backup lags behind a compacted log by at least this time, the backup assumes that it may have missed
-    /// tombstones. During such a lag, `delete.retention.ms` may have been lowered and raised again unnoticed.
+    /// tombstones. During such a lag, someone may have lowered `delete.retention.ms` temporarily, so that compaction
+    /// removed tombstones before the backup copied them.
     private static let unobservedTimeMax = Duration.minutes(5)
 
     /// The manifest of the newest backup object, without its list of chunks. Until the first object exists, the
@@ -89,8 +90,8 @@ package struct BackupSession {
     /// The number of the oldest backup chain that has not been deleted. The `BackupTimeline` drops the events of
     /// earlier chains.
     package var oldestChain = Int64.max
-    /// The time for which the fetches of an offset must fail before the backup skips that offset. The same time passes
-    /// between two checks of whether the leader serves the skipped offsets again.
+    /// The time for which all fetches of an offset must fail before the backup skips that offset. This value is also
+    /// the interval at which the backup checks whether the leader can serve the skipped offsets again.
     package var gapDelay = Duration.seconds(20)
     var evidence = CopyComparison.Evidence()
     private var connectionCount = 0
@@ -106,7 +107,8 @@ package struct BackupSession {
             state: BackupState())
     }
 
-    /// Continues a backup chain after its last object. `__consumer_offsets` is read from its start again.
+    /// Creates a session that continues an existing backup chain. `head` is the manifest of the chain's last object.
+    /// The session reads `__consumer_offsets` from the beginning again.
     package init(after head: ObjectManifest, state: BackupState) {
         self.head = head
         (self.head.chunks, self.head.stateChanges) = ([], .empty)
@@ -321,7 +323,8 @@ package struct BackupSession {
         return false
     }
 
-    /// Copies the batches of a response. A corrupt batch counts as an offset that the leader cannot serve.
+    /// Adds the record batches of a fetch response to the backup. The method handles a corrupt batch in the same way as
+    /// an offset that the leader cannot serve.
     private mutating func copyIntactBatches(
         _ records: SharedBytes, of fetch: Fetch, _ log: ArchivedLog, now: Timestamp
     ) throws(BackupError) -> Bool {
@@ -333,7 +336,8 @@ package struct BackupSession {
             let intact = IntactBatches(records)
             guard intact.isFollowedByDamage else { throw error }
             guard intact.first == nil else { return try copy(intact.bytes, of: log, now: now) }
-            // Consumers can read the messages of an old format, so the backup must not skip them as corrupt.
+            // A message in format v0 or v1 looks like a corrupt batch, but consumers can read it. Throw instead of
+            // skipping it.
             if let magic = OldMessageFormat.magic(atStartOf: records) {
                 throw OldMessageFormat.error(magic: magic, in: log.partition, at: fetch.offset)
             }
@@ -350,8 +354,9 @@ package struct BackupSession {
             let read = try trackers[partition]?.read(records), let tracker = trackers[partition]
         else { return false }
         if read.hasGaps {
-            // Compaction may have removed a record because a newer record has the same key. The restore point could end
-            // before that newer record, so abandon the attempt to take the restore point.
+            // The fetched offsets have gaps, so compaction may have removed a record in favor of a newer record with
+            // the same key. A restore point that ends before the newer record would lack both records. Therefore
+            // abandon the current attempt to take a restore point.
             attempt?.isInvalid = true
             if mayHaveMissedTombstones(of: log, now: now), from > tracker.logStartOffset,
                 !tracker.isRepeatedCopy
@@ -378,7 +383,8 @@ package struct BackupSession {
             if settings.compactedTopics.contains(partition.topic) {
                 state.keySamples[id, default: KeySample()].add(read.batches)
             } else if settings.retention[partition.topic] == nil {
-                // The backup has not read the topic's configs yet, so the cleanup policy may be `compact`.
+                // The backup has not read the topic's configs yet, so the topic may be compacted. Keep the key sample
+                // current.
                 state.keySamples[id]?.add(read.batches)
             } else {
                 state.keySamples[id] = nil
@@ -407,8 +413,8 @@ package struct BackupSession {
         return lag >= retention || isBehind || hasPoint && lag >= Self.unobservedTimeMax
     }
 
-    /// Records that every readable log has been copied up to a high watermark that was read after `start`. The logs
-    /// that were left out as unreadable are marked as lagging.
+    /// Records that every readable log has been copied up to a high watermark that was read after the time `start`.
+    /// Sets `isBehind` for the logs that the backup could not read.
     package mutating func completePass(startedAt start: Timestamp) {
         state.caughtUpTime = start
         for partition in partitions {

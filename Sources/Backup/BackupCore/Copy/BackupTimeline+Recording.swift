@@ -2,8 +2,8 @@ internal import InternalRecords
 internal import Model
 
 extension BackupTimeline {
-    /// The minimum of the outage threshold. A shorter time between two restore points never counts as an outage of the
-    /// backup, even if the configured interval is very short.
+    /// The shortest time between two restore points that can count as an outage of the backup. This minimum applies
+    /// even if the configured interval between restore points is very short.
     static let pointDistanceMin = Duration.seconds(10)
     /// A period without a restore point counts as an outage of the backup if the period is longer than the configured
     /// interval multiplied by this factor.
@@ -62,8 +62,9 @@ extension BackupTimeline {
         do {
             configs = try old.state.settings.map(MetadataRecord.init(framed:)).topicConfigs
         } catch {
-            // The stored topic configs cannot be decoded, so continue without retention settings. The data losses found
-            // here then never expire. This method can ignore the error, because a restore from the previous restore
+            // The stored topic configs cannot be decoded, so continue without retention settings. A data loss is
+            // normally reported only until retention would have deleted the lost records, but the losses that this call
+            // finds are then reported forever. Ignoring the error is safe, because a restore of the previous restore
             // point reports the damaged configs.
             configs = [:]
         }
@@ -93,8 +94,9 @@ extension BackupTimeline {
         return events
     }
 
-    /// Returns an event for each topic that has lost records which its retention would have kept. Also returns an event
-    /// for each other topic in which regular retention has removed more than half of the offsets.
+    /// Returns the timeline events for the records that were deleted between the restore points `old` and `new`. A
+    /// topic gets an event if records were deleted before their retention had expired. Otherwise a topic gets an event
+    /// if regular retention has removed more than half of its offsets.
     private static func deletions(from old: WrittenPoint, to new: WrittenPoint) -> [Event] {
         let hasChanged = new.state.cuts.contains {
             $0.value.offsets.lowerBound != old.state.cuts[$0.key]?.offsets.lowerBound
@@ -133,11 +135,11 @@ extension BackupTimeline {
         }
     }
 
-    /// Merges each new deletion event with the earlier event of the same topic, so that repeated deletions do not fill
-    /// the timeline. Removes the replaced events, and returns the events to add.
+    /// Merges each new event about deleted records with the earlier event of the same kind and topic, so that repeated
+    /// deletions do not fill the timeline. Removes the earlier events that are replaced, and returns the events to add.
     ///
-    /// For deletions by regular retention, only the largest event is kept. For records that were deleted before their
-    /// retention had expired, the offset counts are summed within each backup chain.
+    /// For deletions by regular retention, only the event with the most offsets is kept. For records that were deleted
+    /// before their retention had expired, the offset counts are summed within each backup chain.
     private mutating func mergeRepeatedDeletions(_ events: [Event], at time: Timestamp) -> [Event] {
         events.compactMap { event in
             let found = entries.first {
@@ -197,8 +199,9 @@ extension BackupTimeline {
 }
 
 extension BackupTimeline.Event {
-    /// Creates an event for records that the source cluster has lost. `copies` are the earlier backup copies of the
-    /// affected partitions. The event's start time is the time of the last restore point that contains the oldest copy.
+    /// Creates a timeline event for records that the source cluster has lost. `copies` describes the earlier backups of
+    /// the affected partitions. The event starts at the time of the oldest of these backups, and ends at the time of
+    /// the restore point `new`.
     fileprivate init(
         _ kind: Kind, of copies: [EarlierCopy], from old: WrittenPoint, to new: WrittenPoint
     ) {

@@ -10,13 +10,15 @@ struct CopyComparison {
     /// The changes to the source cluster's logs that the backup has detected since the previous restore point, such as
     /// backed-up batches that the leaders have lost or compacted.
     struct Evidence {
-        /// The logs that the backup has copied again since the previous restore point for a reason other than
-        /// truncation, such as compaction. Such a new copy does not indicate that the source cluster has lost records.
+        /// The logs that the backup has copied again from the beginning since the previous restore point, although the
+        /// logs were not truncated. Compaction is one reason for such a repeated copy. A repeated copy does not
+        /// indicate that the source cluster has lost records.
         var repeatedLogs: Set<LogID> = []
-        /// For each partition, the batches that end an earlier backup copy and that the leader no longer has.
+        /// The backup checks whether each leader still has the last batch of each earlier backup of its partition. This
+        /// property holds the batches that the leader no longer has, by partition.
         var lostBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
-        /// For each partition, the batches that end an earlier backup copy and that cannot be compared with the
-        /// leader's log, because the leader has compacted that log.
+        /// The backup checks whether each leader still has the last batch of each earlier backup of its partition. This
+        /// property holds the batches for which that check is impossible, because the leader has compacted its log.
         var compactedBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
     }
 
@@ -24,11 +26,13 @@ struct CopyComparison {
     /// limit, the newest copies are dropped.
     private static let openCopiesMax = 16
 
-    /// The earlier backup copies of partitions that cannot be compared yet, because the partition's new copy is
-    /// incomplete. The key is the log ID of the new copy.
+    /// The earlier backups of each partition whose new backup is still incomplete. The comparison of the earlier
+    /// backups with the new backup must wait for a later restore point. The dictionary key is the log ID of the new
+    /// backup.
     private(set) var open: [LogID: [EarlierCopy]] = [:]
-    /// The partitions whose log in the source cluster has returned to an earlier state, grouped by topic. Each
-    /// partition is represented by its largest earlier backup copy that has lost records.
+    /// The partitions whose log in the source cluster has returned to an earlier state, grouped by topic. The array has
+    /// one element for each such partition. That element describes the largest earlier backup of the partition that
+    /// contains records which the source cluster has lost.
     private(set) var rewound: [Identifier: [EarlierCopy]] = [:]
 
     init(of new: WrittenPoint, after old: WrittenPoint?, _ evidence: Evidence) {
@@ -59,9 +63,10 @@ struct CopyComparison {
             isSameChain && later.id != earlier && !evidence.repeatedLogs.contains(earlier)
         let isUnread = new.state.unreadPartitions[partition] != nil
         let gaps = new.state.gaps(of: later.id, within: offsets)
-        // The old backup chain keeps running until the new chain has its first restore point. A log can therefore be
-        // slightly shorter in the new chain's first restore point than in the old chain's last restore point. A shorter
-        // log proves a loss only if the new chain started to copy the log after the old chain's last point.
+        // A partition that is shorter in the new restore point than in the old restore point may have lost records.
+        // However, an old backup chain keeps running while a new chain makes its full copy, so the old chain can be
+        // slightly ahead. Across chains, a shorter partition therefore proves a loss only if the new chain started to
+        // copy the partition after the old chain's last restore point.
         let isLater = isSameChain || old.clockTime < later.log.startTime
         var (undecided, lost): ([EarlierCopy], EarlierCopy?) = ([], nil)
         for var copy in old.copies(of: earlier, replacedBy: later.id, inChain: new.chain) {

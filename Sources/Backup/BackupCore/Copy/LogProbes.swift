@@ -67,8 +67,9 @@ struct GapSearch {
         if readable == offset { readable = nil }
     }
 
-    /// Receives the base offset of the first batch that a fetch has returned. Returns true if that batch directly
-    /// follows the unreadable offsets, so that the search is complete.
+    /// Records that a fetch at `offset` has succeeded. `baseOffset` is the base offset of the first returned batch.
+    /// Returns true if that batch directly follows the unreadable offsets, which completes the search for the next
+    /// readable offset.
     mutating func receiveBatch(_ baseOffset: Offset, fetchedAt offset: Offset) -> Bool {
         let first = min(baseOffset, offset)
         readable = first

@@ -14,7 +14,7 @@ package struct LogTracker {
         package var hasGaps = false
         package var recordCount = 0
         package var maxProducerID = ProducerID.none
-        /// The end of the last batch that is not a transaction marker, or zero if there is no such batch.
+        /// The offset after the last fetched batch that is not a transaction marker, or zero if there is no such batch.
         package var dataEnd = Offset.zero
         /// The highest schema ID in each schema registry context, if the log belongs to the schema registry's topic.
         var highestSchemaIDs: [String: Int64] = [:]
@@ -60,7 +60,8 @@ package struct LogTracker {
     /// The leader's last report that the log has never had a record, or nil if the log may have records.
     var emptyLog: EmptyLog?
     var probes = LogProbes()
-    /// The transactions whose commit or abort marker has been read since `holdChanges()`.
+    /// The transactions whose commit or abort marker the tracker has read during the current search for transactionally
+    /// consistent end offsets. That search begins with `holdChanges()`.
     private var endedTransactions: [TransactionPart] = []
     /// The non-transactional offset commits that were read since `holdChanges()`.
     private var heldCommits: [OffsetCommit] = []
@@ -94,15 +95,16 @@ package struct LogTracker {
     /// The number of committed group offsets that the tracker stores.
     package var groupOffsetCount: Int { commits.count }
 
-    /// The open transactions in this log, preceded by the transactions that have ended since `holdChanges()`. The
-    /// search for a `ConsistentCut` must decide whether to include each of these transactions.
+    /// The transactions that have ended in this log since `holdChanges()` was called, followed by the transactions that
+    /// are still open. The search for transactionally consistent end offsets (`ConsistentCut`) must decide whether to
+    /// include each of these transactions.
     package var transactions: [TransactionPart] { endedTransactions + progress.openTransactions }
 
-    /// Returns the next fetch to send to the leader in `leaderEpoch`. The fetch requests the last copied batch again if
-    /// that batch must be compared with the leader's log.
+    /// Returns the next fetch to send to the leader. The fetch starts at the last copied batch if the tracker must
+    /// check that the leader still has that batch.
     ///
-    /// If the leader's log ends before the copy ends, the leader cannot return the last copied batch. The fetch then
-    /// starts at the end of the copy, so that the response reveals whether the leader has lost records.
+    /// If the leader's log is shorter than the copied log, the leader cannot return the last copied batch. The fetch
+    /// then starts after that batch, so that the response reveals whether the leader has lost records.
     package func nextFetch(leaderEnd: Offset, leaderEpoch: LeaderEpoch) -> BackupSession.Fetch {
         let repeated = progress.position <= leaderEnd ? comparisonOffset(in: leaderEpoch) : nil
         return BackupSession.Fetch(
@@ -110,8 +112,8 @@ package struct LogTracker {
             lastFetchedEpoch: progress.lastEpoch, leaderEpoch: leaderEpoch)
     }
 
-    /// Returns the offset range to store in a restore point while the backup cannot read this log. The range ends after
-    /// the last copied batch. The result also lists an abort marker for each open transaction.
+    /// Returns the part of this log that a restore point contains if the backup currently cannot read the log. The
+    /// offset range ends after the last copied batch. The result also has an abort marker for each open transaction.
     func cutOfCopiedBatches(leaderEpoch: LeaderEpoch) -> LogCut {
         LogCut(
             offsets: logStartOffset..<max(logStartOffset, progress.position),
@@ -121,12 +123,14 @@ package struct LogTracker {
             })
     }
 
-    /// Holds back the offset commits and the completed transactions that are read from now on, until
-    /// `releaseChanges()`. These changes may lie beyond the end offsets of the next `ConsistentCut`.
+    /// Makes the tracker keep newly read offset commits and ended transactions in separate lists until
+    /// `releaseChanges()` is called. The caller is about to search for transactionally consistent end offsets
+    /// (`ConsistentCut`), and these commits and transactions may lie beyond the end offsets that the search chooses.
     package mutating func holdChanges() { isHolding = true }
 
-    /// Applies the offset commits that were read since `holdChanges()`, and forgets the transactions that have ended.
-    /// Every later `ConsistentCut` includes these commits and transactions.
+    /// Applies the offset commits that the tracker has held back since `holdChanges()`, and forgets the transactions
+    /// that have ended. The tracker no longer needs them separately, because every later search for consistent end
+    /// offsets (`ConsistentCut`) includes these commits and transactions.
     package mutating func releaseChanges() {
         isHolding = false
         Self.merge(
@@ -134,8 +138,8 @@ package struct LogTracker {
         (heldCommits, endedTransactions) = ([], [])
     }
 
-    /// Returns the committed group offsets that result from applying the offset commits of the transactions in
-    /// `transactions` to the offsets that the tracker has stored.
+    /// Returns the committed offset of each group and partition. The method starts with the offsets that the tracker
+    /// has stored, and applies the offset commits in `transactions` on top of these offsets.
     package func groupOffsets(including transactions: [TransactionPart]) -> [GroupPartition:
         GroupOffset]
     {
@@ -151,8 +155,9 @@ package struct LogTracker {
 
     /// Records the log start offset. Returns the offsets that were deleted before they were copied.
     package mutating func advanceLogStart(to start: Offset) -> Range<Offset>? {
-        // The leader reports a lower log start offset than before, which does not prove that the log has changed. Clear
-        // `confirmedEpoch`, so that the next fetch compares the last copied batch with the leader's log.
+        // A decrease of the leader's log start offset may mean that the leader's log has changed, but does not prove
+        // it. To find out, clear `confirmedEpoch`. The next fetch then compares the last copied batch with the leader's
+        // log.
         if start < leaderStartOffset { confirmedEpoch = nil }
         leaderStartOffset = start
         logStartOffset = max(logStartOffset, start)

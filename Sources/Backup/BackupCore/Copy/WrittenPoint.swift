@@ -25,8 +25,9 @@ package struct WrittenPoint: Sendable {
             .union(state.earlierCopies.values.joined().map(\.chain))
     }
 
-    /// Returns the backup copies of one partition, oldest first. The last element is the copy in this restore point.
-    /// The other elements are earlier copies that still have to be compared with that copy.
+    /// Returns the descriptions of one partition's backups, oldest first. The last element describes the partition in
+    /// this restore point. The other elements describe earlier backups that have not been compared with this restore
+    /// point yet. That comparison detects records that the source cluster has lost.
     func copies(of id: LogID) -> [EarlierCopy] {
         let own = state.cuts[id].map {
             EarlierCopy(
@@ -37,15 +38,20 @@ package struct WrittenPoint: Sendable {
         return (state.earlierCopies[id] ?? []) + (own.map { [$0] } ?? [])
     }
 
-    /// Returns the backup copies of a partition that must be compared with the partition's copy in the next restore
-    /// point. `id` is the partition's log ID in this restore point. `successor` and `next` are the log ID and the
-    /// backup chain number in the next restore point. If the log ID and the chain are both unchanged, the next restore
-    /// point only extends this restore point's copy, so the result omits that copy.
+    /// Returns the backups of a partition with which the next restore point must be compared to detect lost records. If
+    /// the log ID and the backup chain are both unchanged, the next restore point only appends to the partition's
+    /// backup in this restore point. The result then omits that backup.
+    ///
+    /// - Parameters:
+    ///   - id: The partition's log ID in this restore point.
+    ///   - successor: The partition's log ID in the next restore point.
+    ///   - next: The number of the next restore point's backup chain.
     func copies(of id: LogID, replacedBy successor: LogID, inChain next: Int64) -> [EarlierCopy] {
         chain == next && id == successor ? state.earlierCopies[id] ?? [] : copies(of: id)
     }
 
-    /// Returns, for each partition, the backup copy that has the most offsets.
+    /// Returns the description of each partition's largest backup, measured in offsets. The candidates are the
+    /// partition's backup in this restore point, and the earlier backups that this restore point still tracks.
     func largestCopies(of partitions: [RestorePoint.Partition]) -> [EarlierCopy] {
         partitions.compactMap { copies(of: $0.id).max { $0.offsetCount < $1.offsetCount } }
     }

@@ -26,8 +26,8 @@ package struct ConsistentCut {
     /// the transactions that ended after the first reading of the high watermarks began.
     package struct Log {
         let partition: TopicPartition
-        /// The log's high watermark at each reading, oldest first. The log has been copied up to the last of these high
-        /// watermarks.
+        /// The high watermarks of all logs are read several times. This array has the values for this log, oldest
+        /// first. The log has been copied up to the last value.
         let highWatermarks: [Offset]
         let transactions: [TransactionPart]
 
@@ -62,14 +62,15 @@ package struct ConsistentCut {
     /// The end offset (exclusive) of the cut in each log.
     package private(set) var ends: [Offset]
     private let logs: [Log]
-    /// For each interval between two readings of the high watermarks, the producers for which no transaction marker was
-    /// being written.
+    /// The high watermarks of all logs are read several times. For each interval between two such readings, this array
+    /// has the producers whose transaction coordinator was not writing commit or abort markers.
     private let producersWithoutPendingMarkers: [Set<ProducerID>]
     private var partsByProducer: [ProducerID: [PartIndex]] = [:]
     private var logsByPartition: [TopicPartition: Int] = [:]
     private var included: Set<PartIndex> = []
-    /// The transactions that have been included in the cut, and whose effect on the other logs `applyRules(to:)` has
-    /// not examined yet.
+    /// The work list of the search for consistent end offsets. Each element is a transaction in one partition that the
+    /// search has decided to include. `applyRules(to:)` must still find the batches in other partitions that have to be
+    /// included with that transaction.
     private var pending: [PartIndex] = []
 
     /// Computes an end offset for each log, so that each transaction is either complete or absent.
@@ -90,8 +91,9 @@ package struct ConsistentCut {
             }
         }
         for log in logs.indices { extend(log, to: logs[log].highWatermarks[0]) }
-        // When the high watermarks were first read, a transaction may have had its marker in one log but not yet in
-        // another log. Include all batches that may belong to such a transaction.
+        // When the high watermarks were first read, a transaction's commit marker may have been written to some of its
+        // partitions but not to all. The end offsets must not split such a transaction, so include all batches that may
+        // belong to it.
         for producer in partsByProducer.keys.sorted() {
             for index in partsByProducer[producer] ?? [] where !isLater(index, thanMarkerIn: 0) {
                 try require(index)
@@ -106,8 +108,8 @@ package struct ConsistentCut {
             .map { logs[log].transactions[$0] }
     }
 
-    /// Returns the commit and abort markers that a restore must append to a log, for the transactions that are open at
-    /// the cut's end offset.
+    /// Returns the commit and abort markers that a restore must append to a log. The result has one marker for each
+    /// transaction that is still open at the end offset that was chosen for the log.
     func markers(of log: Int) -> [LogCut.Marker] {
         logs[log].transactions.enumerated().compactMap { index, part in
             guard part.offsets.lowerBound < ends[log], part.markerOffset ?? ends[log] >= ends[log]
@@ -125,9 +127,10 @@ package struct ConsistentCut {
     private mutating func applyRules(to index: PartIndex) throws(Undecided) {
         let part = self[index]
         let reading = logs[index.log].firstReading(above: part.markerOffset)
-        // The high watermarks of all logs are read several times. `reading` is the first reading in which this
-        // transaction's marker is below the high watermark. That reading may have missed batches of the transaction in
-        // other logs. Only the next reading is certain to cover all batches, so throw if there is no next reading.
+        // The high watermarks of all logs are read several times. `reading` is the index of the first reading in which
+        // this transaction's commit marker is below the high watermark. In other logs, the high watermarks of that
+        // reading may not cover all batches of the transaction yet. Only the next reading is certain to cover all
+        // batches, so throw if there is no next reading.
         guard reading < producersWithoutPendingMarkers.count else { throw undecided(index) }
         extend(index.log, to: part.offsets.upperBound)
         for other in partsByProducer[part.producerID] ?? [] where !included.contains(other) {
@@ -149,22 +152,27 @@ package struct ConsistentCut {
     /// in which that other marker was already below the high watermark.
     private func isLater(_ index: PartIndex, thanMarkerIn reading: Int) -> Bool {
         let (log, part) = (logs[index.log], self[index])
-        // All batches of a transaction are below the high watermarks before the transaction's first marker is written.
-        // These batches are therefore visible at the latest in the reading of the high watermarks after `reading`.
-        // Batches that first appear in an even later reading belong to a later transaction.
+        // The high watermarks of all logs are read several times, and reading number `reading` has seen a marker of the
+        // earlier transaction. A coordinator writes markers only after all batches of the transaction are below the
+        // high watermarks, so reading number `reading + 1` covers all these batches. A batch that first appears in an
+        // even later reading must belong to a later transaction.
         if log.firstReading(above: part.offsets.lowerBound) > reading + 1 { return true }
-        // Find the first interval after `reading` in which the coordinator was writing no markers for this producer.
-        // All markers of the earlier transaction are below the high watermarks that were read after that interval. A
-        // marker that is not below these high watermarks therefore belongs to a later transaction.
+        // The earlier transaction had started to write its markers when the high watermarks were read at index
+        // `reading`. Find the first later interval in which the coordinator was writing no markers for this producer.
+        // By then, all markers of the earlier transaction were written, so the next high watermarks cover these
+        // markers. If these high watermarks do not cover the marker of `part`, then `part` belongs to a later
+        // transaction.
         let next = (reading..<producersWithoutPendingMarkers.count).first {
             producersWithoutPendingMarkers[$0].contains(part.producerID)
         }
         return next.map { log.firstReading(above: part.markerOffset) > $0 + 1 } ?? false
     }
 
-    /// Extends the cut of a partition that a transactional application has consumed, so that the cut includes the
-    /// records before the application's committed `offset`. The high watermarks are read several times, and `reading`
-    /// is the index of one reading. The application cannot have consumed beyond the high watermark of that reading.
+    /// Raises the end offset of an input partition of a transactional application, so that the result includes the
+    /// records that the application has consumed. `offset` is the offset that the application has committed.
+    ///
+    /// The high watermarks are read several times. The application cannot have consumed beyond the high watermark at
+    /// the index `reading`, so that high watermark limits the new end offset.
     private mutating func includeInput(of log: Int, before offset: Offset, visibleIn reading: Int) {
         let end = min(offset, logs[log].highWatermarks[reading])
         extend(log, to: end)
@@ -185,8 +193,9 @@ package struct ConsistentCut {
         }
     }
 
-    /// Includes a producer's batches in the cut if they were committed, because they may belong to a transaction that
-    /// the cut already includes. Throws if the transaction of these batches is still open.
+    /// Includes the transactional batches at `index` in the result if their transaction was committed. The caller
+    /// passes batches that may belong to a transaction that is already included in another partition. Throws if the
+    /// batches have no commit or abort marker yet.
     private mutating func require(_ index: PartIndex) throws(Undecided) {
         guard self[index].markerOffset != nil else { throw undecided(index) }
         includeIfCommitted(index)

@@ -11,8 +11,8 @@ package struct HighWatermarkReadings {
 
     /// The high watermarks that have been read for each partition, oldest first.
     private var highWatermarks: [TopicPartition: [Offset]] = [:]
-    /// For each interval between two readings of the high watermarks, the producers for which no transaction marker was
-    /// being written.
+    /// The high watermarks of all logs are read several times. For each interval between two such readings, this array
+    /// has the producers whose transaction coordinator was not writing commit or abort markers.
     private var producersWithoutPendingMarkers: [Set<ProducerID>] = []
 
     package init() {}

@@ -56,8 +56,8 @@ package struct LogCut: Hashable, Sendable {
         package let isCommit: Bool
     }
 
-    /// The range from the log start offset to the restore point's end offset. The batch that contains the last offset
-    /// is restored completely.
+    /// The offsets to restore, from the log start offset to the restore point's end offset. If the range ends inside a
+    /// record batch, the whole batch is restored.
     package let offsets: Range<Offset>
     /// A leader epoch that is at least as high as the leader epoch of every batch in `offsets`.
     package let leaderEpoch: LeaderEpoch
@@ -78,7 +78,7 @@ package struct TransactionPart: Hashable, Sendable {
 }
 
 extension TransactionPart {
-    /// Creates the value for an open transaction that commits no group offsets.
+    /// Creates the description of an open transaction in one partition. The transaction commits no group offsets.
     package init(of producerID: ProducerID, epoch: Int16, offsets: Range<Offset>) {
         self.init(producerID: producerID, producerEpoch: epoch, offsets: offsets)
     }
@@ -174,8 +174,8 @@ extension BatchFingerprint: BackupCodable {
     }
 }
 
-/// The encoding of a transaction omits the marker and the offset commits. The backup stores only open transactions
-/// outside `__consumer_offsets`, which have neither a marker nor offset commits.
+/// The encoding of a `TransactionPart` omits the transaction marker and the offset commits. The backup needs neither,
+/// because it stores only transactions that are still open, and only for partitions outside `__consumer_offsets`.
 extension TransactionPart: BackupCodable {
     init(from reader: inout ByteReader) throws(DecodeError) {
         self.init(

@@ -23,7 +23,8 @@ package struct BackupError: Error, Hashable, Sendable, CustomStringConvertible {
         self.description = description
     }
 
-    /// True if one backup object cannot be read. The restore points in earlier objects are not affected.
+    /// True if the error means that one backup object is damaged or has an unknown format. The restore points in
+    /// earlier objects are not affected.
     package var isUnreadableObject: Bool { kind == .damagedObject || kind == .unknownFormat }
 
     /// Returns the error for a backup object whose content is invalid.

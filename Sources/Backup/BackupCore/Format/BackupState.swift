@@ -39,7 +39,7 @@ package struct BackupState: Equatable, Sendable {
     /// The size in bytes of all copied batches of each log. The size is stored apart from `retentionSummaries`, because
     /// it changes far more often.
     var copiedBytes: [LogID: Int64] = [:]
-    /// For each log, the offset from which the backup has stored all offsets without interruption.
+    /// For each log, the first offset of the contiguous offset range that ends with the last backed-up batch.
     var copyStarts: [LogID: Offset] = [:]
     /// The offsets of each log that the backup has skipped, because the leader could not serve them. The backup stores
     /// empty batches and abort markers in place of these offsets.
@@ -83,7 +83,7 @@ package struct BackupState: Equatable, Sendable {
         return writer.finish()
     }
 
-    /// Applies the changes of the backup chain's next object.
+    /// Updates this state with the changes in `manifest`, which must belong to the next object of the backup chain.
     package mutating func apply(_ manifest: ObjectManifest) throws(BackupError) {
         if manifest.isCheckpoint { self = BackupState() }
         var reader = ByteReader(manifest.stateChanges)

@@ -18,9 +18,10 @@ package struct BackupTimeline: Equatable, Sendable {
             case recreated
             /// Partitions were truncated or returned to an earlier state.
             case rewound
-            /// DeleteRecords or a lowered retention removed records that the topic's retention would have kept.
+            /// Records were deleted before the topic's retention had expired, either by DeleteRecords or because
+            /// someone lowered the retention settings.
             case deletedEarly
-            /// Retention removed more than half of the topic's offsets at once.
+            /// Regular retention removed more than half of the topic's offsets between two restore points.
             case shortened
             /// The summary of the data losses that were dropped from the timeline because of its size limit.
             case unlistedLosses
@@ -57,8 +58,8 @@ package struct BackupTimeline: Equatable, Sendable {
     /// The highest time that the format can store.
     static let never = Timestamp(1 << 48)
 
-    /// The events by a key that increases with each new event. An event keeps its key, so a backup object has to store
-    /// only the events that have changed since the previous object.
+    /// The events of the timeline. The dictionary key is a number that increases with each new event. An event keeps
+    /// its key, so a backup object has to store only the events that have changed since the previous object.
     var entries: [Int64: Event] = [:]
     /// The longest time between two restore points that does not count as an outage of the backup.
     var pointDistanceMaxMs: Int64 = 0

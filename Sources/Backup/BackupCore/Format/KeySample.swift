@@ -2,23 +2,23 @@ internal import Bytes
 internal import Model
 internal import Records
 
-/// The most recently written keys of a compacted log. The backup uses these keys to detect that the source's log has
-/// returned to an earlier state, even if compaction has removed the last batch of an earlier copy from the leader's log
-/// (docs/design/backup.md).
+/// The most recently written record keys of a compacted partition. The backup uses these keys to detect that the
+/// partition has returned to an earlier state in the source cluster (docs/design/backup.md). The usual check, whether
+/// the leader still has the last backed-up batch, does not work if compaction has removed that batch.
 ///
-/// Compaction removes a committed value only if a later record has the same key. A new copy must therefore have each
-/// sampled key of the earlier copy at the sampled offset or at a later offset, unless a tombstone has deleted the key
-/// and has expired.
+/// Compaction removes a committed value only if a later record has the same key. When the backup copies the partition
+/// again, the new copy must therefore have each sampled key at the sampled offset or at a later offset. The exception
+/// is a key that was deleted by a tombstone that has since expired.
 struct KeySample: Equatable, Sendable {
     /// A sampled record key, with the offset of the newest copied record that has this key. Tombstones are not sampled.
     struct Entry: Equatable, Sendable {
         let keyHash: UInt64
         let offset: Offset
-        /// The producer whose open transaction has written the value, or `.none` if the value is committed.
+        /// The producer that wrote the sampled record if the record's transaction is still open. Otherwise `.none`.
         var openProducer = ProducerID.none
-        /// True if the partition's new backup copy has a record with this key below `offset`. An expired tombstone then
-        /// cannot explain why the sampled record is missing, because compaction removes a key's older records before it
-        /// removes the tombstone.
+        /// True if the partition's new backup has an older record with this key, below `offset`. If the sampled record
+        /// is missing from the new backup, the source cluster has then lost that record. An expired tombstone cannot be
+        /// the explanation, because compaction would have removed the older record before the tombstone.
         var hasOlderRecord = false
     }
 
@@ -29,8 +29,8 @@ struct KeySample: Equatable, Sendable {
     /// The keys that were sampled in earlier backup copies of the partition, and that the current copy still lacks. A
     /// key is removed when the current copy has a record with that key at the sampled offset or at a later offset.
     private(set) var expected: [Entry] = []
-    /// `expected` can have keys from several earlier backup copies of the partition. This value is the time at which
-    /// the backup last read the log for the oldest of these copies.
+    /// The time at which the backup last read the partition before it started to copy the partition again. If
+    /// `expected` has keys from several earlier backups of the partition, this value is the time for the oldest backup.
     private var expectedSince = Timestamp.none
 
     init() {}
@@ -88,9 +88,10 @@ struct KeySample: Equatable, Sendable {
         return hash.value
     }
 
-    /// Returns true if the source cluster's log has returned to an earlier state. The evidence is a record that was
-    /// sampled in an earlier backup copy of the partition and is missing from the new copy. The record counts only if
-    /// neither compaction nor retention can have removed it. The new copy must have reached the end of the log.
+    /// Returns true if the partition has returned to an earlier state in the source cluster. That is the case if the
+    /// new backup of the partition lacks a record that was sampled in an earlier backup, and neither compaction nor
+    /// retention can have removed that record. Call this method only after the new backup has reached the end of the
+    /// log.
     func revealsRewind(logStart: Offset, tombstoneRetention: Duration, now: Timestamp) -> Bool {
         let mayHaveExpiredTombstones =
             now < expectedSince || now - expectedSince >= tombstoneRetention
@@ -99,7 +100,8 @@ struct KeySample: Equatable, Sendable {
         }
     }
 
-    /// Ends the comparison with the earlier backup copies of the partition, and forgets the keys that were expected.
+    /// Forgets the record keys that were sampled in earlier backups of the partition. Call this method after checking
+    /// that the partition's new backup contains these keys.
     mutating func endComparison() { (expected, expectedSince) = ([], .none) }
 }
 

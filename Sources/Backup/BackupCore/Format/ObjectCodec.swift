@@ -128,11 +128,11 @@ package struct ObjectCodec: Sendable {
         return manifest
     }
 
-    /// Checks and decrypts the chunks with the given indexes.
+    /// Verifies and decrypts the chunks of record batches that have the given indexes in `manifest`.
     ///
     /// - Parameters:
-    ///   - start: The start of the backup object, at least `prefixSize` bytes.
-    ///   - bytes: The part of the object from the first to the last of these chunks.
+    ///   - start: The first bytes of the backup object, at least `prefixSize` bytes.
+    ///   - bytes: The bytes of the object from the first requested chunk to the last requested chunk.
     ///   - onDamage: Receives the index and the error of each corrupt chunk. The result omits the corrupt chunks.
     package func chunks(
         _ indexes: [Int], of manifest: ObjectManifest, start: SharedBytes, in bytes: SharedBytes,

@@ -28,13 +28,14 @@ package struct ObjectManifest: Equatable, Sendable {
     /// The time of the newest restore point at or before this object, or `.none`. The times of the restore points
     /// increase within a backup chain.
     package internal(set) var newestPointTime = Timestamp.none
-    /// The sequence number of the backup object that has the newest restore point, or -1.
+    /// The sequence number of the backup object that has the newest restore point, or -1 if the backup chain has no
+    /// restore point yet.
     package internal(set) var newestPointSequence: Int64 = -1
     package internal(set) var pointCount: Int64 = 0
     package internal(set) var chunks: [Chunk] = []
     var stateChanges = SharedBytes.empty
-    /// The reading of the backup's clock at the newest restore point. After the clock was set back, this reading is
-    /// earlier than `newestPointTime`.
+    /// The wall-clock time at which the newest restore point was taken. If the clock has been set back, this time can
+    /// be earlier than `newestPointTime`, which never decreases.
     package internal(set) var newestClockTime = Timestamp.none
     /// The sequence number of the backup object that has the first restore point after the clock was last set back. The
     /// value is -1 if the clock has never been set back during this backup chain.
@@ -49,9 +50,10 @@ package struct ObjectManifest: Equatable, Sendable {
     /// True if this backup object completes a restore point.
     package var hasPoint: Bool { newestPointSequence == name.sequence }
 
-    /// Encodes this manifest for the `previousCopy` of the next manifest.
+    /// Encodes this manifest without the sizes and checksums of its chunks. The next backup object stores the result in
+    /// `previousCopy`, so that this manifest can be recovered if its own object is lost.
     ///
-    /// - Parameter unlisted: The backup object's chunks, if the codec has not added them to this manifest yet.
+    /// - Parameter unlisted: The backup object's chunks, if `ObjectCodec` has not added them to this manifest yet.
     func encodedCopy(adding unlisted: [LogChunk] = []) -> SharedBytes {
         var copy = self
         copy.previousCopy = .empty

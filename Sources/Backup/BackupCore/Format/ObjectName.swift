@@ -39,8 +39,8 @@ package struct ObjectName: Hashable, Sendable, CustomStringConvertible {
 }
 
 /// The keys of end pointers. An *end pointer* is a small object whose key names the object with the newest restore
-/// point of a backup chain, such as `backup-end-000001-000000000042`. The end pointer reveals that the last objects of
-/// the chain have been removed (docs/design/backup.md).
+/// point of a backup chain, such as `backup-end-000001-000000000042`. If someone deletes the last objects of the chain,
+/// the end pointer reveals that these objects are missing (docs/design/backup.md).
 extension ObjectName {
     /// The key prefix of all end pointers. An end pointer is a small object that names a backup chain's newest restore
     /// point. This prefix sorts before `keyPrefix`, so a tool that copies the bucket in key order copies the end

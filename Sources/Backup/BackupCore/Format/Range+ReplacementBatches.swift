@@ -6,8 +6,8 @@ internal import Records
 extension Range<Offset> {
     /// The number of offsets that one empty batch covers at most. A batch must cover fewer than 2^31 offsets.
     private static let batchOffsetsMax: Int64 = 1 << 30
-    /// The maximum number of lost offsets that can be replaced in one call. The limit bounds the number of empty
-    /// batches.
+    /// The maximum number of lost offsets that one call of `replacementBatches` can cover with empty record batches.
+    /// The limit bounds the number of these batches.
     private static let offsetsMax: Int64 = 1 << 44
 
     /// Returns the text that names these offsets in a message, such as "Offsets 3 to 5 of orders-0".
@@ -15,10 +15,10 @@ extension Range<Offset> {
         "Offsets \(lowerBound.rawValue) to \(upperBound.rawValue - 1) of \(partition)"
     }
 
-    /// Returns the batches that take the place of these lost offsets in a log. The first batches abort the open
-    /// transactions, whose markers may be among the lost records. Empty batches cover the remaining offsets, so that
-    /// the log has no gap and never assigns these offsets again. The batches have no timestamps, so they affect neither
-    /// retention nor a search by time.
+    /// Returns the record batches that take the place of this range of lost offsets in a log. The first batches are
+    /// abort markers for the open transactions, because the original markers may be among the lost records. Empty
+    /// batches cover the remaining offsets, so that the log has no gap and never assigns these offsets again. The
+    /// batches have no timestamps, so they affect neither retention nor a search by time.
     package func replacementBatches(
         in partition: TopicPartition, aborting open: [(producerID: ProducerID, epoch: Int16)],
         leaderEpoch: LeaderEpoch

@@ -10,7 +10,8 @@ package struct RestorePoint: Sendable {
         package let log: ArchivedLog
         package let cut: LogCut
 
-        /// Returns true if a chunk of this log has records that belong to the restore point, at or after `offset`.
+        /// Returns true if `chunk` has any offset that belongs to the restore point and is not below `offset`. The
+        /// chunk must hold batches of this partition.
         package func needs(_ chunk: ObjectManifest.Chunk, from offset: Offset = .zero) -> Bool {
             let start = max(offset, cut.offsets.lowerBound)
             return start < cut.offsets.upperBound
@@ -58,7 +59,8 @@ package struct RestorePoint: Sendable {
 
     package var topicCount: Int { partitions.count { $0.log.partition.partition == 0 } }
 
-    /// The partitions of each topic that used tiered storage, in ascending order.
+    /// The topics that used tiered storage in the source cluster, sorted by name. Each element lists the partitions of
+    /// one topic.
     package var tieredTopics: [[Partition]] {
         let configs = settings.topicConfigs
         return state.partitionsByTopic.sorted { $0.key < $1.key }
@@ -69,8 +71,8 @@ package struct RestorePoint: Sendable {
 }
 
 extension BackupState {
-    /// The partitions of each topic in ascending order. The value is meaningful only for the state after a backup
-    /// object that completes a restore point.
+    /// The partitions of each topic, in ascending order. The value is meaningful only if this `BackupState` belongs to
+    /// a backup object that completes a restore point.
     var partitionsByTopic: [Identifier: [RestorePoint.Partition]] {
         let partitions = logs.sorted { $0.value.partition < $1.value.partition }.compactMap {
             id, log in
@@ -81,7 +83,7 @@ extension BackupState {
 }
 
 extension [MetadataRecord] {
-    /// The configs of each topic, by name.
+    /// The topic configs in these metadata records, by topic name and then by config name.
     var topicConfigs: [Identifier: [String: String]] {
         var configs: [Identifier: [String: String]] = [:]
         for case .config(let config) in self where config.resourceType == ConfigRecord.topicResource

@@ -34,19 +34,20 @@ package struct RetentionLimits: Equatable, Sendable {
     }
 }
 
-/// A sample of one log's batches, and the longest retention that the log has had in this backup chain. The backup uses
-/// the summary to distinguish regular retention from DeleteRecords and from a lowered retention
+/// The offsets and timestamps of a few batches of one log, and the longest retention settings that the log has had in
+/// this backup chain. When the log start offset advances, the backup uses this summary to decide whether regular
+/// retention has deleted the records, or whether DeleteRecords or a lowered retention setting has deleted them early
 /// (docs/design/backup.md).
 struct RetentionSummary: Equatable, Sendable {
     struct Sample: Equatable, Sendable {
         let baseOffset: Offset
         let maxTimestamp: Timestamp
-        /// The size in bytes of all batches that were copied before this batch.
+        /// The total size in bytes of the log's batches that the backup copied before this batch.
         let position: Int64
     }
 
-    /// The distance between two sampled batches is about the number of offsets in the log divided by this value. A
-    /// summary therefore has fewer than 20 samples.
+    /// The summary samples a few batches of the log. The offset distance between two sampled batches is about the
+    /// number of offsets in the log divided by this value. A summary therefore has fewer than 20 samples.
     private static let spacingDivisor: Int64 = 8
 
     /// The sampled batches in offset order. Only the first sampled batch can be below the log start offset.
@@ -57,7 +58,8 @@ struct RetentionSummary: Equatable, Sendable {
     /// True if `martlet restore --topic` has written batches of this log.
     var isRestored = false
 
-    /// Receives the next copied batch, and keeps it as a sample if its offset is far enough from the previous sample.
+    /// Receives the next batch that the backup has copied. Adds the batch to `samples` if its offset is far enough from
+    /// the offset of the previous sample.
     mutating func add(_ batch: Sample, logStart: Offset) {
         let spacing = (batch.baseOffset - logStart) / Self.spacingDivisor
         if let last = samples.last, batch.baseOffset - last.baseOffset <= spacing { return }
@@ -72,8 +74,8 @@ struct RetentionSummary: Equatable, Sendable {
         }
     }
 
-    /// Drops the sampled batches that start at or below `logStart`, except the last such batch. Also raises `limits` if
-    /// the topic's current retention settings keep more records.
+    /// Drops the sampled batches that start at or below `logStart`, except the last such batch. Also raises the stored
+    /// retention limits to `current` if the topic's current settings keep more records.
     mutating func update(logStart: Offset, limits current: RetentionLimits?) {
         samples.removeFirst(samples.lastIndex { $0.baseOffset <= logStart } ?? 0)
         guard var raised = current else { return }
@@ -81,13 +83,13 @@ struct RetentionSummary: Equatable, Sendable {
         limits = raised
     }
 
-    /// Returns the time until which retention would have kept the records below `logStart`, or nil if retention may
-    /// have deleted all these records by `now`.
+    /// Checks whether the records below `logStart` were deleted too early. Returns the time until which regular
+    /// retention would have kept these records, or nil if regular retention may have deleted all of them by `now`.
     ///
-    /// The comparisons allow a margin, because the clock of the broker can differ from the clock of the backup, and
-    /// because `retention.bytes` also counts the records that are not committed yet.
+    /// The checks of time and size allow a margin. The clock of the broker can differ from the clock of the backup, and
+    /// `retention.bytes` also counts the records that are not committed yet.
     ///
-    /// - Parameter remainingBytes: An upper bound of the size of the log from `logStart` on.
+    /// - Parameter remainingBytes: An upper bound for the size of the log between `logStart` and the log's end.
     func expiry(ofRecordsBelow logStart: Offset, remainingBytes: Int64, now: Timestamp)
         -> Timestamp?
     {
@@ -98,8 +100,8 @@ struct RetentionSummary: Equatable, Sendable {
         guard limits.expiry(ofRecordAt: newest).rawValue > now.rawValue + tolerance else {
             return nil
         }
-        // The deleted records after the last sampled batch have unknown timestamps, which can be as late as `now`.
-        // Compute the expiry for a timestamp of at least `now`.
+        // The summary has the timestamps of only a few sampled batches. The deleted records after the last sampled
+        // batch can have timestamps as late as `now`, so compute the expiry for a timestamp of at least `now`.
         return limits.expiry(ofRecordAt: max(newest, now))
     }
 }
@@ -166,7 +168,7 @@ extension BackupState {
         (retentionSummaries[log], copiedBytes[log]) = (summary, position)
     }
 
-    /// Returns an upper bound of the size of a log from its log start offset on.
+    /// Returns an upper bound for the total size of a log's backed-up batches at or above the log start offset.
     func remainingBytes(of log: LogID) -> Int64 {
         (copiedBytes[log] ?? 0) - max(retentionSummaries[log]?.samples.first?.position ?? 0, 0)
     }

@@ -10,7 +10,8 @@ package enum SchemaIDs {
     package static let topic: Identifier = "_schemas"
     /// The number of schema IDs that a restore skips in each schema registry context.
     static let increase: Int64 = 100_000
-    /// The highest value to which a record in the schema registry's topic can make the registry's ID counter jump.
+    /// The highest schema ID that the backup tracks, and the highest value to which a restore advances the schema
+    /// registry's ID counter. The backup ignores higher IDs in the registry's topic.
     private static let counterMax = Int64(Int32.max) - (1 << 27)
     private static let contextsMax = 10_000
     private static let defaultContext = "."

@@ -4,9 +4,11 @@ package import Model
 /// A partition that the backup could not read when it took a restore point, for example because the partition had no
 /// leader. The point has the records of the partition that were copied earlier (docs/design/backup.md).
 package struct UnreadPartition: Equatable, Sendable {
-    /// The time of the last restore point for which the partition was read, or `.none`.
+    /// The time of the last restore point for which the backup could read the partition, or `.none` if there is no such
+    /// restore point.
     package let lastReadTime: Timestamp
-    /// The number of the backup chain that has the restore point at `lastReadTime`, or -1.
+    /// The number of the backup chain that holds the last restore point for which the backup could read the partition,
+    /// or -1 if there is no such restore point.
     package let lastReadChain: Int64
     /// True if no record had ever been written to the partition when the backup last reached the partition's leader,
     /// and if the partition has had no leader since then.

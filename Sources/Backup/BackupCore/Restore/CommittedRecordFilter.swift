@@ -28,8 +28,8 @@ package struct CommittedRecordFilter: Sendable {
         }
     }
 
-    /// Treats all open transactions as aborted, because their markers may be in a range of lost offsets. `lost` is the
-    /// first offset of that range.
+    /// Treats all open transactions as aborted. The caller has reached a range of offsets that is missing from the
+    /// backup, and the markers of these transactions may be in that range. `lost` is the first offset of the range.
     package mutating func abortTransactions(before lost: Offset) {
         for (producer, first) in open where first < lost {
             aborted[producer, default: []].append(first..<lost)

@@ -11,8 +11,8 @@ package struct OffsetCoverage: Sendable {
     package private(set) var state = BackupState()
     /// For each log, the contiguous range of offsets that ends with the log's newest chunk.
     private var covered: [LogID: Range<Offset>] = [:]
-    /// True if `state` is the state after the last checked backup object. After a skipped object, the value is false
-    /// until the next object that stores the whole state (a checkpoint).
+    /// True if `state` is up to date with the last checked backup object. After an unreadable object has been skipped,
+    /// the value is false until the next object that stores the whole `BackupState` (a checkpoint).
     package private(set) var hasState = false
     private var hasSkipped = false
 
@@ -29,12 +29,12 @@ package struct OffsetCoverage: Sendable {
     /// state (a checkpoint).
     package mutating func skipObject() { (hasState, hasSkipped) = (false, true) }
 
-    /// Checks the backup chain's next object. The first checked object must store the whole state (a checkpoint). If
-    /// that object is not the first object of its chain, the check assumes that the chain is complete up to that
-    /// object.
+    /// Checks the next object of the backup chain. The first object that is passed to this method must store the whole
+    /// `BackupState` (a checkpoint). If the chain has objects before that checkpoint, the method assumes that these
+    /// earlier objects lack no offsets.
     ///
-    /// - Parameter chunks: The chunks whose batches are checked too. The offsets of all chunks are checked from the
-    ///   manifest.
+    /// - Parameter chunks: The chunks whose record batches are validated. The method checks the offset ranges of all
+    ///   chunks in any case, because the manifest lists these ranges.
     package mutating func check(_ manifest: ObjectManifest, chunks: [LogChunk]) throws(BackupError)
     {
         for chunk in chunks { try checkBatches(of: chunk, in: manifest.name) }

@@ -3,11 +3,12 @@ internal import Compression
 package import Model
 package import Records
 
-/// The state machine that turns the committed records of one partition into batches for a running cluster, and finds
-/// the new position of each consumer group (docs/design/backup.md).
+/// The state machine that restores one partition into a running cluster (docs/design/backup.md). It packs the committed
+/// records from the backup into new record batches, and translates each consumer group's committed offset to the new
+/// log.
 ///
-/// All batches belong to one idempotent producer, and the sequence number of a batch is its offset in the new log. A
-/// retried batch is therefore written only once, also by a resumed restore.
+/// All batches belong to one idempotent producer, and the sequence number of a batch is its offset in the new log. The
+/// leader therefore writes a resent batch only once, even if the restore was interrupted and resumed in between.
 package struct PartitionRewriter: Sendable {
     /// A batch, and the offset that the leader must assign to it.
     package struct Batch: Sendable {
@@ -15,8 +16,8 @@ package struct PartitionRewriter: Sendable {
         package let bytes: SharedBytes
     }
 
-    /// The highest offset that a record can keep when it is restored with its original offset. The limit bounds the
-    /// number of empty batches before the first record.
+    /// The highest offset that a record can have if the restore keeps the original offsets. The restore fills the
+    /// offsets before the first record with empty batches, and this limit bounds the number of these batches.
     package static let keptOffsetMax = Offset(1 << 42)
     /// The uncompressed size in bytes at which a new batch starts.
     private static let batchBytesTarget = 512 << 10
@@ -25,7 +26,7 @@ package struct PartitionRewriter: Sendable {
     /// the batch as a duplicate.
     private static let batchOffsetsMax: Int64 = 1 << 28
 
-    /// The number of committed records that have been added.
+    /// The number of committed records that `add(_:)` has accepted for the restored log.
     package private(set) var recordCount: Int64 = 0
     private let producerID: ProducerID
     private let keepsOffsets: Bool
@@ -33,7 +34,8 @@ package struct PartitionRewriter: Sendable {
     /// The end offset of the restored log once it contains all batches that `takeBatches` has returned so far.
     private var written: Offset
     private var pending: [Record] = []
-    /// The groups whose committed offset is beyond all records added so far, in descending order of their offsets.
+    /// The consumer groups whose committed offset has not been translated to the restored log yet, because the offset
+    /// is beyond all records added so far. The array is in descending order of the offsets.
     private var waitingGroups: [(group: Identifier, offset: GroupOffset)]
     private var translated: [Identifier: GroupOffset] = [:]
 
@@ -53,10 +55,11 @@ package struct PartitionRewriter: Sendable {
             .map { (group: $0.key, offset: $0.value) }
     }
 
-    /// The end offset of the new log, once all records have been added.
+    /// The end offset of the restored log. The value is valid only after all records have been added.
     package var endOffset: Offset { keepsOffsets ? cut.upperBound : Offset(recordCount) }
 
-    /// The offset in the new log at which each group continues, once all records have been added.
+    /// The committed offset of each consumer group, translated to the offsets of the restored log. The value is valid
+    /// only after all records have been added.
     package var groupOffsets: [Identifier: GroupOffset] {
         var offsets = translated
         for (group, var offset) in waitingGroups {

@@ -22,9 +22,9 @@ package struct RestorePlan: Sendable {
     /// The amount that is added to each leader epoch, so that the new epoch exceeds any epoch that clients may have
     /// seen since the restore point.
     static let epochIncrease: Int32 = 1_000
-    /// The step by which the restore raises the leader epochs of an attached topic. An attached topic keeps using its
-    /// remote segments in the source cluster's bucket. The step is large so that a source cluster that is still running
-    /// does not reach the epochs of the restored cluster.
+    /// The amount by which the restore raises the leader epochs of a tiered topic that keeps using its remote segments
+    /// in the source cluster's bucket (an *attached* topic). The amount is large so that the source cluster, if it is
+    /// still running, does not reach the leader epochs of the restored cluster.
     private static let attachedEpochStep: Int64 = 100_000
     /// The gap between the highest producer ID in the backup and the first producer ID that the restored cluster
     /// allocates. The gap also skips the IDs of producers that have no batch in the backup.
@@ -39,8 +39,8 @@ package struct RestorePlan: Sendable {
     package let point: RestorePoint
     /// The ID of the new cluster. The ID is a hash of the plan, so that nodes with different plans reject each other.
     package let clusterID: String
-    /// An ID of the replica placement. Plans for the same backup chain, brokers and replication factor have the same
-    /// ID.
+    /// An ID that identifies how this plan assigns replicas to brokers. Plans for the same backup chain, brokers and
+    /// replication factor have the same ID. An interrupted restore is resumed only if the ID is unchanged.
     package let layoutID: UUID
     package private(set) var partitions: [Partition] = []
     private let brokers: [BrokerID]
@@ -88,11 +88,11 @@ package struct RestorePlan: Sendable {
     }
 
     /// Returns the first leader epoch that the restored cluster uses for a topic that keeps using its remote segments
-    /// in the source cluster's bucket. Returns nil if too few epochs remain.
+    /// in the source cluster's bucket. Returns nil if the epoch would be too close to the largest possible epoch.
     ///
-    /// The result exceeds the epochs of all segments in the bucket, including the segments of a cluster that was
-    /// restored earlier. Further elections in the source cluster do not change the result, so all nodes compute the
-    /// same epoch.
+    /// The result exceeds the epochs of all remote segments in the bucket, including the segments of a cluster that was
+    /// restored earlier. The result is rounded to a large step, so further leader elections in the source cluster do
+    /// not change it. All nodes therefore compute the same epoch.
     package static func firstEpoch(
         ofAttached partitions: [RestorePoint.Partition], lastStoredEpoch: LeaderEpoch
     ) -> LeaderEpoch? {

@@ -8,10 +8,11 @@ package struct ObjectDamage: Sendable {
     /// The logs that had batches in the unreadable part of the backup object, or nil if the object's manifest is
     /// unknown.
     let logs: Set<LogID>?
-    /// The topics of `logs` in ascending order, or nil if these topics are unknown.
+    /// The topics that had record batches in the unreadable part of the backup object, in ascending order. The value is
+    /// nil if these topics are unknown.
     package let topics: [Identifier]?
-    /// For each log in `logs`, the offset up to which the backup had copied the log when it wrote this object. A log
-    /// has no entry if that offset is unknown.
+    /// For each log in `logs`, the offset up to which the backup had copied the log when it wrote the damaged backup
+    /// object. A log has no entry if that offset is unknown.
     fileprivate let progress: [LogID: LogProgress]
 
     /// Creates the description of a backup object that cannot be read.
@@ -47,11 +48,12 @@ package struct LostRange: Sendable {
         "\(damage.error) \(offsets.label(in: partition)) cannot be restored."
     }
 
-    /// Returns the batches that take the place of the lost offsets in a restored log.
+    /// Returns the record batches that take the place of the lost offsets in a restored log.
     ///
     /// - Parameter open: The transactions that are open at the start of the lost range. The result has an abort marker
-    ///   for each transaction, and each marker needs one offset. If the range has too few offsets, the result omits the
-    ///   markers of the transactions that are known to continue after the range.
+    ///   for each of these transactions, and each marker occupies one offset of the range. If the range has too few
+    ///   offsets for all markers, the result does not abort the transactions that are known to continue after the
+    ///   range.
     package func replacementBatches(
         aborting open: [(producerID: ProducerID, epoch: Int16)], leaderEpoch: LeaderEpoch
     ) throws(BackupError) -> [SharedBytes] {
@@ -75,15 +77,15 @@ package struct LostRange: Sendable {
     }
 }
 
-/// The offsets that a restore has to read. The selection receives the objects of a backup chain in order, and finds the
-/// offsets that are lost because objects are damaged (docs/design/backup.md).
+/// The offsets that a restore still has to read from the backup. The caller passes in the objects of a backup chain in
+/// order, and `RestoreSelection` reports the offsets that are lost because objects are damaged (docs/design/backup.md).
 package struct RestoreSelection: Sendable {
     private struct Log {
         let partition: RestorePoint.Partition
         /// The first offset that is neither restored nor known to be lost.
         var next: Offset
-        /// The number of damaged backup objects that had been found before this log's last readable batches. If offsets
-        /// are missing after these batches, only a damaged object that was found later can be the cause.
+        /// The number of damaged backup objects that precede the last readable batches of this log. If offsets are
+        /// missing after these batches, the search for the responsible object skips this many entries of `damages`.
         var damageCount = 0
 
         var end: Offset { partition.cut.offsets.upperBound }
@@ -114,8 +116,8 @@ package struct RestoreSelection: Sendable {
 
     package mutating func receive(_ damage: ObjectDamage) { damages.append(damage) }
 
-    /// Receives the readable chunks of the next backup object. Returns the offsets before these chunks that are lost
-    /// because of damaged objects.
+    /// Receives the readable chunks of record batches in the next backup object. Returns the offset ranges that should
+    /// have preceded these chunks, but are lost because backup objects are damaged.
     ///
     /// - Parameter isLast: Whether the object completes the restore point. The result then includes the offsets that
     ///   are missing at the ends of the logs.

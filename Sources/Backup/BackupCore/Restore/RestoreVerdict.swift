@@ -2,18 +2,19 @@ internal import InternalRecords
 package import Model
 internal import TextFormats
 
-/// The predicted result of restoring one restore point: the topics that are restored, and the records that are not
-/// restored although an earlier point had them. `restore`, `backup list` and `backup verify` all print this prediction.
+/// The predicted result of restoring one restore point. The prediction lists the topics that would be restored, and the
+/// lost records, which an earlier restore point had but this restore point lacks. The commands `restore`, `backup list`
+/// and `backup verify` all print this prediction.
 ///
-/// Records are a loss if their topic or the end of their log has disappeared, or if they were deleted before the
-/// topic's retention had expired. Records that regular retention or compaction has removed are not a loss.
+/// Records count as lost if their topic has disappeared, if their log was truncated, or if they were deleted before the
+/// topic's retention had expired. Records that regular retention or compaction has removed do not count as lost.
 package struct RestoreVerdict: Sendable {
     /// A topic that the restore creates.
     package struct Topic: Equatable, Sendable {
         package let name: Identifier
         package let partitionCount: Int
-        /// The number of offsets that are restored in all partitions. Compacted records and transaction markers have
-        /// offsets too.
+        /// The number of offsets that are restored in all partitions of the topic. The number can exceed the record
+        /// count, because it includes the offsets of transaction markers and of records that compaction has removed.
         package fileprivate(set) var offsetCount: Int64
     }
 
@@ -21,11 +22,13 @@ package struct RestoreVerdict: Sendable {
     package struct Gap: Sendable {
         package let partition: TopicPartition
         package let offsets: Range<Offset>
-        /// The time of an earlier restore point that has some of these offsets, or nil if the backup never had them.
+        /// The time of an earlier restore point that contains some of the skipped offsets, or nil if the backup never
+        /// had any of these offsets.
         package let earlierTime: Timestamp?
     }
 
-    /// The topics in ascending order.
+    /// The topics that the restore creates, sorted by name. The offset counts exclude the offsets that are missing from
+    /// the backup.
     package var topics: [Topic] {
         var missing: [Identifier: Int64] = [:]
         let ranges =
@@ -50,7 +53,8 @@ package struct RestoreVerdict: Sendable {
     /// The events in which the source cluster lost records before the restore point, oldest first. The operator must
     /// accept each loss with `--accept-loss` before a restore.
     package let losses: [BackupTimeline.Event]
-    /// The events in which regular retention has removed most of a topic. These events do not stop a restore.
+    /// The timeline events in which regular retention has removed more than half of a topic's offsets. Unlike data
+    /// losses, these events do not stop a restore.
     package let largeRetentionDeletions: [BackupTimeline.Event]
     /// The partitions that the backup could not read for this restore point, in ascending order.
     package let unreadPartitions: [(partition: TopicPartition, unread: UnreadPartition)]
@@ -64,8 +68,9 @@ package struct RestoreVerdict: Sendable {
     /// Messages for the user that describe what the backup could not read or record. They do not stop a restore.
     package var warnings: [String]
 
-    /// The topics whose loss the operator must accept, in ascending order. An empty name stands for older losses whose
-    /// details were dropped because of the size limit of the `BackupTimeline`.
+    /// The topics that have lost records, in ascending order. The operator must accept the loss in each of these topics
+    /// with `--accept-loss`. An empty name stands for older losses whose details were dropped because the
+    /// `BackupTimeline` reached its size limit.
     package var topicsWithLosses: [Identifier] {
         let unread = unreadPartitions.filter { !$0.unread.wasEmpty }.map(\.partition.topic)
         let selected = unread.filter { selection?.contains($0) ?? true }
@@ -129,8 +134,8 @@ extension RestorePoint {
         }
     }
 
-    /// Throws if the backup had an outage between this restore point and `requestedTime`. This point can then lack many
-    /// records that the operator expects.
+    /// Throws if this restore point is so much older than `requestedTime` that the backup must have had an outage. The
+    /// restore point may then lack many records that were written before `requestedTime`.
     package func checkIsRecent(at requestedTime: Timestamp) throws(BackupError) {
         let limit = max(
             BackupTimeline.pointDistanceMin.inMilliseconds, state.timeline.pointDistanceMaxMs)

@@ -89,8 +89,8 @@ extension BackupLocation {
     }
 
     /// Finds the newest restore point that is not after `time`, or the newest restore point in the backup if `time` is
-    /// nil. A time after the newest point or during an outage is rejected, because the backup may lack records that
-    /// were written before that time.
+    /// nil. The method fails if `time` is after the newest restore point or falls into an outage of the backup. In both
+    /// cases, the backup may lack records that were written before `time`.
     package func findPoint(at time: Timestamp?, then: @escaping Completion<LocatedPoint>) {
         listChainsOfOneCluster { result in
             guard case .success(let chains) = result else { return then(result.noValue()) }
@@ -105,11 +105,12 @@ extension BackupLocation {
         }
     }
 
-    /// Searches `chains` for the restore point, starting with the newest backup chain.
+    /// Searches `chains` for the newest restore point that is not after `time`, starting with the newest backup chain.
+    /// The method calls itself for the older chains.
     ///
     /// - Parameters:
     ///   - laterPoint: The time of the first restore point in the newer chains, which have already been searched.
-    ///   - laterDamage: The reason why a newer chain has no readable restore point.
+    ///   - laterDamage: The error that explains why a newer chain has no readable restore point.
     private func findPoint(
         at time: Timestamp?, in chains: ArraySlice<ChainListing>, laterPoint: Timestamp?,
         laterDamage: BackupError? = nil, then: @escaping Completion<LocatedPoint>
@@ -127,7 +128,8 @@ extension BackupLocation {
                     at: time, in: chains.dropLast(), laterPoint: first ?? laterPoint,
                     laterDamage: first == nil ? damage ?? laterDamage : nil, then: then)
             }
-            // The requested restore point may be in a backup object that cannot be read.
+            // A backup object after the newest readable restore point is damaged. Fail if that object may hold the
+            // requested restore point.
             if let error = damage ?? laterDamage, time.map({ $0 > newest }) ?? true {
                 return then(.failure(error.naming(nearestPoint: newest)))
             }
@@ -144,12 +146,12 @@ extension BackupLocation {
         }
     }
 
-    /// Fails if `time` is ambiguous. That is the case if the backup's clock was set back after the restore point
+    /// Fails if `time` is ambiguous. The time is ambiguous if the backup's clock was set back after the restore point
     /// `found`, and then reached `time` a second time. The backup cannot determine whether the clock was correct before
-    /// or after the change, so the error names the restore point for each case.
+    /// or after it was set back, so the error names both candidate restore points.
     ///
-    /// - Parameter head: The manifest of the last backup object to consider. One call examines the latest clock change
-    ///   up to this object, and a recursive call examines the earlier changes.
+    /// - Parameter head: The manifest of the last backup object to consider. Each call examines the latest clock change
+    ///   up to this object, and calls the method again for the earlier clock changes.
     private func checkClock(
         at time: Timestamp, selects found: LocatedPoint, upTo head: ObjectManifest,
         then: @escaping Completion<LocatedPoint>
@@ -186,8 +188,9 @@ extension BackupLocation {
             .naming(nearestPoint: firstPoint)
     }
 
-    /// Finds the newest readable manifest whose sequence number is below `end`. `then` also receives an error if the
-    /// following backup object cannot be read, or if a request to the object store has failed.
+    /// Finds the newest backup object in `chain` that has a readable manifest and a sequence number below `end`, and
+    /// passes the manifest to `then`. The second argument of `then` is an error if the next object after that manifest
+    /// cannot be read, or if a request to the object store has failed.
     package func newestIntactManifest(
         of chain: ChainListing, before end: Int64 = .max,
         then: @escaping (ObjectManifest?, _ damage: BackupError?) -> Void
@@ -221,7 +224,8 @@ extension BackupLocation {
         examine(failures: 0)
     }
 
-    /// The number of unreadable objects at the end of a backup chain that are tried before the binary search starts.
+    /// The search for the newest readable manifest first tries the last objects of a backup chain one by one. After
+    /// this number of unreadable objects, it switches to a binary search.
     private static let linearStepsMax = 16
 
     /// Finds the time of the newest restore point that precedes both the object `name` and the first missing object of
@@ -245,8 +249,9 @@ extension BackupLocation {
         }
     }
 
-    /// Adds advice to the error for an unreadable backup object. The advice names the newest restore point before that
-    /// object. The error is returned unchanged if it has another cause, or if the store fails during the search.
+    /// Extends the error for an unreadable backup object with the time of the newest restore point before that object,
+    /// and passes the result to `then`. The error stays unchanged if it is not about an unreadable object, or if the
+    /// object store fails during the search for that restore point.
     package func explain(
         _ error: BackupError, at name: ObjectName, then: @escaping (BackupError) -> Void
     ) {
@@ -262,10 +267,11 @@ extension BackupLocation {
         explain(error, at: lost.damage.object, then: then)
     }
 
-    /// Uses binary search to find the last readable backup object whose newest restore point is not after `time`. Fails
-    /// if the next object is damaged, because that object may have the requested point.
+    /// Finds the newest restore point that is not after `time`, with a binary search over the backup objects in
+    /// `range`. Fails if the object after the last match is damaged, because that object may hold the requested restore
+    /// point.
     ///
-    /// - Parameter key: The time by which the objects in `range` are ordered.
+    /// - Parameter key: The manifest field that is compared with `time`. The field must increase within `range`.
     private func search(
         _ chain: ChainListing, for time: Timestamp,
         by key: KeyPath<ObjectManifest, Timestamp> = \.newestPointTime,

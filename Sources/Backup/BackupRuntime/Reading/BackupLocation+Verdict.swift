@@ -20,12 +20,12 @@ extension RestoreVerdict {
 
 extension BackupLocation {
     /// Predicts the result of restoring all topics of a restore point, including the records that would be lost. The
-    /// commands share this method so that they report the same result. Only the restore of single topics does not use
-    /// this method (docs/design/backup.md).
+    /// backup and restore commands all use this method so that they report the same result, except for the restore of
+    /// individual topics (docs/design/backup.md).
     ///
     /// - Parameters:
-    ///   - readsRecords: Whether to read all records of the restore point. Otherwise the result does not report corrupt
-    ///     objects, and the method reads manifests only if objects are missing.
+    ///   - readsRecords: Whether to read all records of the restore point. If the value is false, the result does not
+    ///     report corrupt objects, and the method reads manifests only if objects are missing.
     ///   - starts: For each log whose older records stay in tiered storage, the first offset that the restore reads
     ///     from the backup.
     ///   - onProgress: Receives the size in bytes of each object that has been read.

@@ -6,9 +6,9 @@ package import Ports
 /// The objects of one backup chain, according to a listing of the store.
 package struct ChainListing: Sendable {
     package let number: Int64
-    /// The sequence numbers of the backup chain's objects, in ascending order. If the chain's end pointer
-    /// (`backup-end-*`) names a later object that is missing, the list also includes that object. Every reader then
-    /// tries to load the object, and reports it as missing.
+    /// The sequence numbers of the backup chain's objects, in ascending order. The list also includes the object that
+    /// the chain's end pointer (a small `backup-end-*` object) names as the newest restore point, even if that object
+    /// no longer exists. Every reader then tries to load the object, and reports it as missing.
     package fileprivate(set) var sequences: [Int64] = []
     /// The size in bytes of each backup object that exists, by sequence number.
     package fileprivate(set) var sizes: [Int64: Int64] = [:]

@@ -25,9 +25,10 @@ package struct ScannedObject: Sendable {
 
 /// A reader of consecutive objects of a backup chain. The scan reads ahead, and returns the readable objects in order.
 ///
-/// Every scan checks that each object continues the offsets of the previous object, so a restore rejects the same holes
-/// as `backup verify`. For that check, the scan also reads the manifests from the preceding checkpoint on. The scan
-/// continues after a damaged object, and fails only if a restore needs offsets of that object (docs/design/backup.md).
+/// Every scan checks that no offsets are missing between one object and the next, so a restore detects the same missing
+/// offsets as `backup verify`. That check needs the whole `BackupState`, so the scan also reads the earlier manifests,
+/// starting at the last object that stores the whole state (a checkpoint). The scan continues after a damaged object,
+/// and fails only if a restore needs offsets of that object (docs/design/backup.md).
 package final class ObjectScan {
     /// The limits on the number and total size of the backup objects that are read ahead. A single object may exceed
     /// the size limit.
@@ -39,7 +40,8 @@ package final class ObjectScan {
     /// The chain ID that all backup objects must have. The default is the chain ID of the restore point, or the chain
     /// ID of the first readable object if the scan does not serve a restore.
     var chainID: UUID?
-    /// A predicate that returns true if the scan may continue although the restore has lost these offsets.
+    /// A predicate that receives a range of offsets that is lost because of a damaged backup object. The predicate
+    /// returns true if the scan may continue without these offsets.
     package var acceptsLoss: (LostRange) -> Bool = { _ in false }
     /// The state of the check that the backup objects cover all offsets. The check includes all objects that the scan
     /// has returned so far.
@@ -53,7 +55,8 @@ package final class ObjectScan {
     private var remaining: ArraySlice<Int64>
     private var unrequested: ArraySlice<Int64>
     private var expectedSequence: Int64
-    /// The backup objects whose manifest could not be read, since the last object that was readable.
+    /// The backup objects with a missing or unreadable manifest that the scan has passed since the last readable
+    /// object.
     private var unreadable: [ObjectDamage] = []
     private var readAheadBytes: Int64 = 0
     private var loaded: [Int64: Result<LoadedObject, BackupError>] = [:]
@@ -150,8 +153,8 @@ package final class ObjectScan {
 
     // MARK: Damage
 
-    /// Records the backup objects before `sequence` that are missing from the listing as damaged. The last missing
-    /// object gets a separate entry, because its manifest can be recovered from the copy in the following object.
+    /// Records damage for the backup objects before `sequence` that the object store's listing lacks. The last missing
+    /// object gets a separate entry in `unreadable`, because the following object holds a copy of its manifest.
     private func noteMissingObjects(before sequence: Int64) {
         defer { expectedSequence = sequence + 1 }
         guard expectedSequence < sequence else { return }

@@ -9,9 +9,10 @@ internal import Records
 internal import TextFormats
 
 /// The restore of one node's partition logs (docs/design/backup.md). The restore blocks its event loop on disk I/O,
-/// while the store's threads read ahead.
+/// while the threads of the object store client read ahead.
 ///
-/// The directories are unusable until the caller formats them with the plan's metadata, which is the last step.
+/// As the last step, the caller formats the node's log directories with the cluster metadata from the `RestorePlan`. A
+/// node cannot use the directories before that step.
 package final class NodeRestore {
     /// A log that the node stores.
     private struct Replica {
@@ -37,14 +38,14 @@ package final class NodeRestore {
     private var replicas: [LogID: Replica] = [:]
     private var locks: [any DirectoryLock] = []
     private var bytesSinceCheckpoint: Int64 = 0
-    /// The sequence number of the first backup object that is damaged or has batches beyond the restore point. A
-    /// subsequent restore starts at this object.
+    /// The sequence number of the first backup object that this restore has not applied completely, because the object
+    /// is damaged or has batches beyond the restore point. If the restore is run again, it starts at this object.
     private var firstUnfinishedObject: Int64?
     /// For each log, the first offset that was lost because of a damaged backup object. If the restore is run again, it
     /// resumes at this offset, because someone may have repaired the object in the meantime.
     private var firstLostOffsets: [LogID: Offset] = [:]
-    /// The time of the newest restore point among the backup objects whose batches the restore has written to the logs.
-    /// If the disk fills up, the error message suggests this restore point.
+    /// The time of the newest restore point up to which the restore has written batches to the logs so far. If the disk
+    /// fills up, the error message suggests this earlier restore point.
     private var writtenPointTime = Timestamp.none
 
     /// Checks the log directories and reads the progress of an earlier restore. The initializer does not write to disk.
@@ -79,9 +80,9 @@ package final class NodeRestore {
             if let log = stored.logs[name], log.id == partition.source?.id {
                 progress.logs[name] = log
             } else if let id = partition.source?.id, id < stored.nextLogID {
-                // The log already existed in the restore point that the earlier restore used, but that restore did not
-                // write the log to this node. Any backup object may have batches of this log, so start at the first
-                // object.
+                // The saved progress comes from an earlier run of the restore. This log already existed in the restore
+                // point of that run, but the run did not write the log to this node. Any backup object may have batches
+                // of this log, so start at the first object.
                 progress.nextSequence = 0
             }
         }
@@ -182,8 +183,8 @@ package final class NodeRestore {
             let end = progress.logs[partition.name.description]?.end ?? .zero
             let replica = try open(partition, durableEnd: end, segmentSizes[partition.name.topic])
             replicas[source.id] = replica
-            // An earlier run may have restored an older restore point and appended transaction markers. Truncation
-            // removes these markers, and any batches that were not synced to disk.
+            // An earlier run of the restore may have used an older restore point, and appended transaction markers at
+            // the end of the log. The truncation removes these markers, and any batches that were not synced to disk.
             try replica.log.truncate(to: end, now: now)
             let start = source.cut.offsets.lowerBound
             if let state = localStarts[source.id], replica.log.logEndOffset < state.offset {

@@ -3,7 +3,7 @@ package import Model
 
 /// The settings of a running backup.
 package struct BackupConfiguration: Sendable {
-    /// The time between two restore points, measured from the start of the work on each restore point.
+    /// The time between the start of the work on one restore point and the start of the work on the next restore point.
     package var interval = Duration.seconds(5)
     /// The minimum time for which restore points are kept, or nil to keep all points.
     package var retention: Duration?
@@ -26,19 +26,21 @@ package struct BackupConfiguration: Sendable {
 
 /// An event of a running backup, for its log and its metrics.
 package enum BackupEvent: Sendable {
-    /// A backup object of this size in bytes is durable.
+    /// A backup object has been written to the object store. `size` is in bytes.
     case stored(ObjectName, size: Int)
     /// A restore point is durable. `omissions` describes what is missing from the restore point.
     case restorePoint(Timestamp, partitionCount: Int, omissions: [String])
-    /// A restore point is durable but incomplete. For each partition in `unread`, the backup either could not read the
-    /// partition at all, or has skipped unreadable offsets.
+    /// An incomplete restore point has been written to the object store. For each partition in `unread`, the backup
+    /// either could not read the partition at all, or has skipped unreadable offsets.
     case partialPoint(Timestamp, partitionCount: Int, omissions: [String], unread: [TopicPartition])
-    /// The backup cannot read some of the cluster's data, or the store lacks a guarantee that the backup relies on.
+    /// Warnings for the user. Each warning describes either cluster data that the backup cannot read, or a guarantee
+    /// that the object store lacks, such as conditional writes.
     case omissions([String])
-    /// All backup objects of this restore point have been read back from the store.
+    /// The backup has verified the restore point with this time, by reading all its objects back from the object store.
     case verified(Timestamp, chain: Int64)
-    /// An object is missing or corrupt, so the backup replaces the object's backup chain with a new chain.
-    /// `intactPoint` is the time of the newest restore point before the object, or `.none`.
+    /// A backup object is missing or corrupt, so the backup replaces the object's backup chain with a new chain.
+    /// `intactPoint` is the time of the newest restore point before the damaged object, or `.none` if there is no such
+    /// restore point.
     case damaged(BackupError, chain: Int64, intactPoint: Timestamp)
     case notice(BackupSession.Notice)
     /// A step has failed and will be repeated.

@@ -10,8 +10,8 @@ internal import Ports
 /// and a new chain starts. The current chain continues until the new chain has its first restore point, so there is no
 /// period without restore points. A new chain also starts if an object of the current chain is damaged.
 package final class BackupService {
-    /// The longest delay before a new backup chain replaces a damaged chain. The delay limits the load on the cluster
-    /// if the store damages every chain.
+    /// The longest delay before a new backup chain replaces a damaged chain. Each new chain copies the whole cluster,
+    /// so the delay limits the load on the cluster if the object store damages every chain.
     private static let chainReplacementDelayMax = Duration.hours(1)
 
     private let context: ChainWriter.Context
@@ -272,11 +272,11 @@ package final class BackupService {
         }
     }
 
-    /// Returns the older backup chains that can be deleted. A chain is kept if it has the only backup of records that
-    /// the cluster currently cannot serve.
+    /// Finds the older backup chains that can be deleted. A chain is kept if it has the only backup of records that the
+    /// cluster currently cannot serve.
     ///
-    /// The method fails if the current chain has a damaged object up to `point`. In that case, the older chains may
-    /// have the only usable restore points.
+    /// The method fails if the object `point` or an earlier object of the current chain is damaged. In that case, the
+    /// older chains may have the only usable restore points.
     private func findExpiredChains(
         before point: ObjectName, then: @escaping BackupLocation.Completion<[ChainListing]>
     ) {

@@ -3,20 +3,21 @@ internal import Bytes
 internal import Model
 internal import Ports
 
-/// The background verification of the backup chain that is being written (docs/design/backup.md). In each step, the
-/// auditor reads the new objects back from the object store, and reads a few older objects again. It also checks one
-/// page of the store's listing for missing or changed objects.
+/// The background verification of the backup chain that is being written (docs/design/backup.md). The auditor runs
+/// periodically. In each run (a *step*), it reads the new objects back from the object store, and reads a few older
+/// objects again. It also checks one page of the object store's key listing for missing or changed objects.
 final class ChainAuditor {
     enum Finding {
         /// All backup objects up to and including the object with this manifest are intact.
         case verified(ObjectManifest)
         /// A backup object is missing or corrupt. The auditor has stopped.
         case damaged(ObjectName, BackupError)
-        /// A request has failed. The next step repeats the request.
+        /// A request to the object store has failed. The auditor repeats the request in its next periodic run.
         case failed(BackupError)
     }
 
-    /// A position in the backup chain, with the result of checking the objects before that position.
+    /// The sequence number of the next backup object to verify, and the state of the verification of the preceding
+    /// objects.
     private final class Cursor {
         var next: Int64
         var coverage = OffsetCoverage()
@@ -25,8 +26,9 @@ final class ChainAuditor {
         init(at sequence: Int64) { next = sequence }
     }
 
-    /// The limits on the older backup objects that one step reads again. A single object may exceed the size limit. The
-    /// following steps then read no older object until the average size per step is within the limit.
+    /// The limits on the number and the total size of the already verified backup objects that the auditor reads again
+    /// in one periodic run. A single object may exceed the size limit. The following runs then reread no object until
+    /// the average size per run is within the limit.
     private static let scrubObjectsMax = 8
     private static let scrubBytesMax = 4 << 20
 
@@ -103,8 +105,8 @@ final class ChainAuditor {
                 cursor?.last = object.manifest
                 then(object.chunks.reduce(0) { $0 + $1.batches.count })
             } catch {
-                // This backup wrote the object itself. An error about an unknown format or a wrong encryption key
-                // therefore also means that the object is damaged.
+                // This backup wrote the object itself, so the format and the encryption key must be correct. An error
+                // about an unknown format or a wrong key therefore also means that the object is damaged.
                 guard error.kind == .other else {
                     stop()
                     return onFinding(.damaged(name(sequence), error))
@@ -136,8 +138,9 @@ final class ChainAuditor {
         }
     }
 
-    /// Requests the next page of the object store's listing of the backup chain. Verifies the first object that is
-    /// absent from the page, or whose size or modification time has changed.
+    /// Lists the next page of the backup chain's keys in the object store. Then reads and verifies the first object
+    /// that is unexpectedly absent from the page, or whose size or modification time has changed since the previous
+    /// listing.
     private func compareListing(before end: Int64, then: @escaping () -> Void) {
         guard end > 0 else { return then() }
         let prefix = String(name(0).description.prefix { $0 != "/" }) + "/"
@@ -158,9 +161,9 @@ final class ChainAuditor {
         }
     }
 
-    /// Compares one page of the listing with the backup chain's objects from `nextListed` on, and advances
-    /// `nextListed`. Stops after the first object that is absent or has changed, and returns the sequence number of
-    /// that object.
+    /// Compares one page of the object store's key listing with the objects that the backup chain should have. The
+    /// comparison starts at the sequence number `nextListed`, and advances that property. Returns the sequence number
+    /// of the first object that is absent or has changed, or nil if there is no such object.
     private func firstMissingOrChangedObject(in page: ObjectListing, before end: Int64) -> Int64? {
         let objects = Dictionary(page.objects.map { ($0.key, $0) }) { $1 }
         let lastKey = page.isTruncated ? page.objects.last?.key : nil

@@ -13,12 +13,12 @@ final class ChainWriter {
     /// The maximum number of partitions in one set of Fetch requests. The limit keeps the cost of a request independent
     /// of the number of partitions that are waiting to be fetched.
     private static let fetchPartitionsMax = 500
-    /// The number of consecutive sets of Fetch requests without progress, after which the writer stops fetching and
-    /// reports a failure.
+    /// The number of consecutive rounds of Fetch requests that may make no progress. At this limit, the writer stops
+    /// fetching and reports a failure.
     private static let emptyFetchesMax = 5
-    /// If one pass over all logs takes at least this long, the writer makes another pass before it takes the restore
-    /// point. The extra pass ensures that the group offsets and the topic list in the restore point are recent. The
-    /// writer makes at most `passesMax` passes for one restore point.
+    /// A *pass* fetches all logs up to their high watermarks. If a pass takes at least this long, the writer makes
+    /// another pass before it takes the restore point, so that the group offsets and the topic list in the restore
+    /// point are recent. The writer makes at most `passesMax` passes for one restore point.
     private static let shortPassDuration = Duration.seconds(1)
     private static let passesMax = 3
     /// The pause before the high watermarks are read again when open transactions prevent a restore point. The pause
@@ -51,9 +51,10 @@ final class ChainWriter {
         self.context = context
         self.onResult = onResult
         lastStoredSequence = session.head.name.sequence
-        // A one-time backup ends with its first restore point. It must therefore skip unreadable offsets before
-        // `failureTimeout` excludes the whole partition from that restore point. A continuous backup waits longer, so
-        // that it skips no offsets during a short outage of the remote storage.
+        // `gapDelay` is the time after which the backup skips offsets that a leader cannot serve. A one-time backup
+        // takes only one restore point, so it must skip these offsets before `failureTimeout` excludes the whole
+        // partition from that restore point. A continuous backup waits longer, so that a short outage of the remote
+        // storage does not make it skip offsets.
         let timeout = context.configuration.failureTimeout
         self.session.gapDelay =
             context.configuration.oneTimeBackupTimeout == nil ? timeout * 2 : timeout / 2
@@ -212,8 +213,8 @@ final class ChainWriter {
         return true
     }
 
-    /// Fetches each partition up to its offset in `targets`. A partition that fails is skipped, and `then` receives the
-    /// failure.
+    /// Fetches each partition up to its offset in `targets`. If the fetch of a partition fails, the method continues
+    /// with the other partitions, and finally passes the error to `then`.
     private func fetch(
         _ partitions: [TopicPartition], upTo targets: [TopicPartition: Offset],
         failure: BackupError? = nil, emptyCount: Int = 0, then: @escaping (BackupError?) -> Void
@@ -394,8 +395,8 @@ final class ChainWriter {
     }
 
     /// Sends long-polling Fetch requests for the empty partitions until `deadline`, to detect their first records at
-    /// once. The method sends nothing while a second writer makes a new full copy, because the waiting requests would
-    /// delay that writer's requests.
+    /// once. The method sends nothing while a second `ChainWriter` is copying the cluster for a new backup chain,
+    /// because the long-polling requests would delay the requests of that writer.
     private func watchEmptyPartitions(until deadline: Instant) {
         guard context.writerCount == 1, context.configuration.oneTimeBackupTimeout == nil else {
             return

@@ -89,11 +89,11 @@ extension BackupLocation {
     /// Then deletes the older end pointers of the same chain (docs/design/backup.md).
     ///
     /// - Parameters:
-    ///   - shouldRetry: Receives the failure after each series of attempts, and returns whether to start another
-    ///     series.
-    ///   - then: Receives a failure if the end pointer could not be created. Otherwise it receives a success, whose
-    ///     value is nil or the error from deleting an older end pointer. A remaining older end pointer does not affect
-    ///     readers.
+    ///   - shouldRetry: Receives the error after the automatic retries of the write are used up, and returns whether to
+    ///     try again.
+    ///   - then: Receives a failure if the end pointer could not be created, and a success otherwise. The success value
+    ///     is the error from deleting the older end pointers, or nil. That error is harmless, because an older end
+    ///     pointer does not affect readers.
     func advanceEndPointer(
         to name: ObjectName, shouldRetry: @escaping (BackupError) -> Bool,
         then: @escaping Completion<BackupError?>
@@ -116,8 +116,8 @@ extension BackupLocation {
     }
 
     private func deleteEndPointers(before name: ObjectName, then: @escaping Completion<Void>) {
-        // Do not retry a failed request. The deletion is repeated after the next restore point, so a retry would only
-        // delay the current restore point.
+        // Do not retry a failed request. The backup deletes the outdated end pointers again after the next restore
+        // point, so a retry would only delay the current restore point.
         var location = self
         location.retryTimeout = .zero
         location.retrying({

@@ -286,9 +286,10 @@ extension SourceCluster {
         }
     }
 
-    /// Finds the topics that the backup is not allowed to describe, which the brokers omit from the list of all topics.
-    /// A Metadata request that names such a topic fails with an authorization error. This method requests the names in
-    /// the ACLs, and also `unmentionedTopic`, which represents the topics that no ACL mentions.
+    /// Finds the topics that the backup is not allowed to describe. The brokers omit such topics from the list of all
+    /// topics, but return an authorization error if a Metadata request names them. This method therefore requests
+    /// metadata for the topic names that occur in ACLs. It also requests the placeholder name `unmentionedTopic`, which
+    /// stands for the topics that no ACL mentions.
     private func findHiddenTopics(into reading: Reading, then: @escaping () -> Void) {
         func finish(_ hidden: [String]) {
             if !hidden.isEmpty {

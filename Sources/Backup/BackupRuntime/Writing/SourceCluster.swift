@@ -119,12 +119,12 @@ package final class SourceCluster {
         untriedBrokers = untriedBrokers.isEmpty ? knownBrokers : Array(untriedBrokers.dropFirst())
     }
 
-    /// Succeeds if every broker reports the same topics and partition leaders as `expected`.
+    /// Succeeds if every broker reports the same topics and partition leaders as `expected`. The method ignores the
+    /// brokers that have not responded for `failureTimeout`, and passes these brokers to `then`.
     ///
-    /// If a partition had a new leader, at least that leader would report a different topology. Success therefore
-    /// proves that the leaders in `expected` were current until this call. Success also proves that `expected` contains
-    /// every partition that has records and matches the topic filter. A broker that has not responded for
-    /// `failureTimeout` is ignored, and the result lists such brokers.
+    /// If a partition had a new leader, at least the new leader would report metadata that differs from `expected`.
+    /// Success therefore proves that the leaders in `expected` were current until this call. Success also proves that
+    /// `expected` contains every partition that has records and matches the topic filter.
     package func confirm(_ expected: ClusterTopology, then: @escaping Completion<[BrokerID]>) {
         gather(expected.brokers, { topology(from: .node($0), then: $1) }) { [self] all in
             let exempt = expected.brokers.filter(isUnresponsive)
@@ -244,9 +244,9 @@ package final class SourceCluster {
         let request = ListTransactionsRequest()
         let brokers = topology.brokers.filter { !isUnresponsive($0) }
         gather(brokers, { send(request, to: .node($0), then: $1) }) { results in
-            // A broker that does not respond may have become the coordinator of any producer, and may be writing that
-            // producer's transaction markers. Therefore return no producers. Once the broker has been unresponsive for
-            // `failureTimeout`, this method ignores the broker, as `confirm` does.
+            // If any request has failed, return an empty set. The broker that did not respond may have become the
+            // coordinator of any producer, and may be writing that producer's transaction markers. Once a broker has
+            // been unresponsive for `failureTimeout`, this method no longer queries that broker.
             guard results.allSatisfy({ $0.value?.errorCode == ErrorCode.none }) else {
                 return then([])
             }

@@ -45,7 +45,8 @@ package final class SourceFetchSession {
         for entry in plan.forgotten { knownOffsets[entry.partition] = nil }
     }
 
-    /// Advances the session, and adds an empty result for each partition that the leader has omitted as unchanged.
+    /// Updates the fetch session with a Fetch response. The leader omits unchanged partitions from the response, so
+    /// this method adds a result without records to `results` for each omitted partition.
     ///
     /// - Parameter response: The response, or nil if the request has failed as a whole.
     func receive(

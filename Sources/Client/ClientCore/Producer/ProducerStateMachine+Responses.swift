@@ -24,12 +24,13 @@ extension ProducerStateMachine {
         }
     }
 
-    /// Handles a request that got no response. Retries its batches if the error is retriable, and fails them otherwise.
+    /// Handles a Produce request that got no response. Retries the request's batches if the error is retriable, and
+    /// fails the batches otherwise.
     ///
-    /// After a request timeout, all partitions retry together as soon as the client has reconnected to the broker. With
-    /// a separate backoff for each partition, the first partition to retry would use up the limit of in-flight requests
-    /// to a slow broker. The requests of the other partitions would then wait behind these requests, and would time out
-    /// in every attempt.
+    /// After a request timeout, the partitions use no backoff, so they all retry together as soon as the client has
+    /// reconnected to the broker. With a separate backoff for each partition, the first partition to retry would use up
+    /// the limit of in-flight requests to a slow broker. The other partitions would then wait behind the requests of
+    /// the first partition, and would time out in every attempt.
     mutating func requestFailed(
         _ id: UInt64, _ error: ClientError, network: NetworkClient, metadata: inout MetadataCache,
         now: Instant, effects: inout [ClientEffect]
@@ -149,13 +150,15 @@ extension ProducerStateMachine {
         }
     }
 
-    /// Handles a sequence gap reported by the broker. If an earlier batch is still pending, its retry will close the
-    /// gap. Otherwise the broker has lost or never received the preceding batches. If no earlier attempt can have
-    /// written this batch, the producer retries it in a new epoch, which restarts the sequence on every broker.
+    /// Handles a broker's report that a batch's sequence number leaves a gap. If an earlier batch is still pending, the
+    /// retry of the earlier batch will close the gap. Otherwise the broker has lost or never received the preceding
+    /// batches. If no earlier attempt can have written the rejected batch, the producer retries the batch in a new
+    /// producer epoch, which restarts the sequence numbers on every broker.
     ///
-    /// A batch that may have been written fails instead. Brokers keep only the last five batches of a producer, and
-    /// only the last one after a restart, so a rejected batch may already be in the log. The producer still starts
-    /// a new epoch for later batches, which could otherwise fail for the same gap without end.
+    /// If an earlier attempt may have written the batch, the batch fails, because a retry could duplicate it. The
+    /// rejection does not prove that the batch is absent from the log: brokers remember only the last five batches of a
+    /// producer, and only the last batch after a restart. The producer still starts a new epoch, because later batches
+    /// could otherwise fail forever on the same gap.
     private mutating func handleSequenceError(
         _ batch: ProducerBatch, of queue: PartitionBatchQueue, code: ErrorCode, now: Instant,
         effects: inout [ClientEffect]

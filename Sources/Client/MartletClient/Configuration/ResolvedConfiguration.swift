@@ -9,8 +9,9 @@ public import TextFormats
 /// of the command-line tools validate both forms.
 @usableFromInline
 package struct ResolvedConfiguration: Sendable {
-    // `@usableFromInline` allows this file to import its modules publicly. The compiler needs these public imports to
-    // specialize generic code in other modules (docs/design/streams.md).
+    // The `@usableFromInline` attributes make the imports of this file count as used in its public interface. The
+    // compiler needs these `public import` declarations to specialize generic code in other modules
+    // (docs/design/streams.md).
     @usableFromInline package let properties: Properties
     let shutdownTimeout: Duration
     package let instrumentation: Instrumentation

@@ -72,8 +72,8 @@ package final class EventTable {
         try buildSchemas()
     }
 
-    /// A row with arbitrary values. The verification, which compares a table with its topic, passes a row through the
-    /// connector's transforms. The verification uses this row if the table is empty.
+    /// A row with arbitrary values. The comparison of a table with its topic needs to pass one row of the table through
+    /// the connector's transforms. If the table is empty, the comparison uses this row instead.
     package var sampleRow: EventRow {
         EventRow(
             key: keyFields.map { Self.sampleValue(of: $0.schema) },

@@ -63,9 +63,9 @@ package final class EventWriter {
         self.connector = connector
     }
 
-    /// Builds the `__debezium.context.*` headers that all later events carry. The headers contain the connector's
-    /// `WriterID`. If no ID is stored yet, this method derives the ID from the connector's name and database (decision
-    /// 0522).
+    /// Builds the `__debezium.context.*` headers that all later change events carry. The headers contain the
+    /// `WriterID`, which identifies the connector that wrote an event. If the source offset has no such ID yet, this
+    /// method derives the ID from the connector's name and database (design decision 0522).
     ///
     /// - Parameter database: Values that distinguish this database from other databases at the same host and port.
     package func identifyConnector(named name: String, port: Int, database: [String]) {
@@ -86,9 +86,9 @@ package final class EventWriter {
         }
     }
 
-    /// Restores the connector's `WriterID` from the stored source offset. A verification converts table rows to events
-    /// to compare them with the topic, and these events must have the same ID as the task's events. Call this method
-    /// before `identifyConnector`.
+    /// Restores the `WriterID`, which identifies this connector in the event headers, from the stored source offset.
+    /// The comparison of a table with its topic converts the table's rows to change events, and these events must have
+    /// the same ID as the events that the task has written. Call this method before `identifyConnector`.
     package func restoreWriterID(from offset: SourceOffset?) throws(ConnectError) {
         let key = TableCheckTracker.offsetKey
         guard let json = try offset?.json(of: key, named: key) else { return }
@@ -165,7 +165,8 @@ package final class EventWriter {
                 + createHeaders)
     }
 
-    /// Writes a truncate event, unless `skipped.operations` contains the operation, as it does by default.
+    /// Writes a change event for a TRUNCATE of `table`, unless the setting `skipped.operations` includes truncations.
+    /// The setting includes truncations by default.
     package func writeTruncation(of table: EventTable, origin: ChangeOrigin) {
         writeChange(.truncate, to: table, rows: (nil, nil), origin: origin)
         guard table.name.description != settings.signalTable else { return }

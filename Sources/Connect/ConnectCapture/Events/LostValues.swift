@@ -4,7 +4,8 @@ package import ConnectDatabase
 /// a table with its topic cannot detect such a loss, because the comparison converts the table's rows in the same way
 /// as the task.
 package final class LostValues {
-    /// The cause of the first lost value, by table name.
+    /// For each table name, the reason why a change event lacked the real value of a column. Only the first such reason
+    /// is kept for each table.
     package private(set) var causes: [String: String] = [:]
 
     /// Creates the collector, and registers it with `warnings` so that it records each table that reports a lost column

@@ -57,7 +57,8 @@ package final class CheckRequester {
         }
     }
 
-    /// Records the captured tables, and warns of the tables that no longer exist.
+    /// Updates the set of tables that are compared with their topics. Sets a warning for each previously captured table
+    /// that no longer exists.
     ///
     /// - Parameter tables: The captured tables.
     /// - Parameter existing: All tables of the database.
@@ -95,9 +96,11 @@ package final class CheckRequester {
 
     func snapshotCompleted() { checks.withState { $0.tracker.requestChecksAfterSnapshot() } }
 
-    /// Serializes the verification state of the tables into `stored` at the end of a batch of source records. Also
-    /// clears the warnings about lost changes if a user has requested that. Returns true if a comparison of a table
-    /// with its topic is waiting for the task's next source offset.
+    /// Runs at the end of each batch of source records. The method serializes the `TableCheckTracker`, which records
+    /// which tables match their topics, into `stored`. It also clears the warnings about lost changes if a user has
+    /// requested that.
+    ///
+    /// - Returns: True if a comparison of a table with its topic is waiting for the task's next source offset.
     package func finishBatch(snapshots: [SnapshotRequest]) -> Bool {
         if checks.withState({ exchange(&$0.isClearingRequested, with: false) }) {
             LossWarnings.clear(warnings, checks: checks)

@@ -9,7 +9,8 @@ package enum CaptureStep {
     case idle
 }
 
-/// A task's position in the database's log, together with the progress of the task's snapshots.
+/// A task's position in the database's change log (the binlog or the WAL), together with the progress of the task's
+/// table snapshots.
 package protocol SnapshotPosition {
     /// The snapshots that are running or waiting, in order.
     var snapshots: [SnapshotRequest] { get set }
@@ -18,7 +19,8 @@ package protocol SnapshotPosition {
 /// The rows that a snapshot reads from one consistent view of the database. A part consists of either all remaining
 /// rows or one chunk of an incremental snapshot.
 package protocol SnapshotPart: AnyObject {
-    /// The snapshot request, with the cursor that the request had when this group of rows began to be read.
+    /// The snapshot request to which these rows belong. The request's cursor is the position at which the reading of
+    /// the rows began.
     var request: SnapshotRequest { get }
     /// The snapshot request with its cursor moved past the last written row, or nil if the snapshot has no more rows.
     var progress: SnapshotRequest? { get }
@@ -99,9 +101,9 @@ package final class SnapshotCoordinator<Source: SnapshotSource> {
         (self.source, self.checks, self.context) = (source, checks, context)
     }
 
-    /// Begins a snapshot. The closure `attempt` starts to read the rows, so the caller controls which database
-    /// transaction the snapshot uses. For example, the caller can use a transaction that sees the database at the
-    /// position at which a new change stream starts.
+    /// Begins a snapshot of tables. The caller passes the closure `attempt`, which starts to read the rows, and thereby
+    /// chooses the database transaction of the snapshot. For example, the caller can choose a transaction that sees
+    /// exactly the data from before the start of a new change stream.
     package func begin(_ request: SnapshotRequest, with attempt: (Source) throws -> SnapshotAttempt)
         throws
     {
@@ -136,8 +138,9 @@ package final class SnapshotCoordinator<Source: SnapshotSource> {
         context.reportProgress(progress.progress(estimatedRows: listing?.estimatedRows ?? 0))
     }
 
-    /// Discards the snapshot rows that a signal or a DDL statement has made obsolete. Then starts to read the next
-    /// group of rows, unless a group is already in progress.
+    /// Discards the snapshot rows that have been read but not written, if a DDL statement or a user's signal (such as a
+    /// request to stop the snapshot) has made these rows obsolete. Then starts to read the next group of rows, unless a
+    /// group is already in progress.
     private func prepare(position: inout Source.Position) throws {
         if case .writing = state { return }
         guard let request = position.snapshots.first else { return reset() }

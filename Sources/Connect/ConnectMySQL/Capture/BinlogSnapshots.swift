@@ -37,8 +37,8 @@ final class BinlogSnapshots: SnapshotSource {
     /// Returns true if new queries can see all transactions that the task has streamed. The server sends a transaction
     /// in the binlog stream shortly before queries can see that transaction.
     func isStreamVisible(at position: BinlogPosition) throws -> Bool {
-        // The task has already written change events for the current transaction, but `position` does not include that
-        // transaction yet. The check below would therefore miss the transaction.
+        // In the middle of a transaction, the task has already written some of its change events, but `position` does
+        // not include the transaction yet. The visibility check below would miss the transaction, so return false.
         guard !decoder.isInTransaction else { return false }
         guard catalog.isMariaDB else {
             return try isCommitted(position) ?? catalog.unfinishedCommits().isEmpty

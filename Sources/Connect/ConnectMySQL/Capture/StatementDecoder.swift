@@ -78,8 +78,9 @@ struct StatementDecoder {
         return result
     }
 
-    /// Throws if a statement that is logged as text instead of rows writes to a captured table. If the statement writes
-    /// to other tables, this method records that all captured tables may have missed events.
+    /// Checks a DML statement that the binlog contains as SQL text instead of as rows events. Throws if the statement
+    /// writes to a captured table. If the statement writes to other tables, it may still have changed a captured table
+    /// indirectly, so this method records that change events may be missing for all captured tables.
     private func checkStatementTargets(of effects: StatementEffects) throws {
         guard let targets = effects.statementTargets else { return }
         let known = targets.filter { name in

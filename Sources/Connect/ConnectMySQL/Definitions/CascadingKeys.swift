@@ -75,7 +75,8 @@ struct CascadingKeys {
 
     var isEmpty: Bool { causes.isEmpty }
 
-    /// Returns the captured tables that a delete or an update of `parent` can change without events.
+    /// Returns the captured tables that a delete or an update in the table `parent` can change through cascading
+    /// foreign keys. The binlog has no events for these cascaded changes.
     func tablesAffected(by operation: EventWriter.Operation, of parent: TableName) -> [TableName] {
         (operation == .delete ? afterDelete[parent] : afterUpdate[parent]) ?? []
     }

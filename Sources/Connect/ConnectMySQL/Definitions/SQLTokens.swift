@@ -137,7 +137,8 @@ struct SQLTokens {
     mutating func take(before keywords: Set<String>) -> SQLTokens {
         let start = tokens
         while !isAtEnd, !keywords.contains(keyword) {
-            // A dot that follows digits is a decimal point, as in `ON a = 1. JOIN b`.
+            // A dot that follows digits is a decimal point instead of a name separator. In `ON a = 1. JOIN b`, the word
+            // JOIN is therefore a keyword.
             let isNumber = !keyword.isEmpty && keyword.utf8.allSatisfy(\.isDigit)
             skipItem()
             while accept(symbol: "."), !isNumber { skipItem() }

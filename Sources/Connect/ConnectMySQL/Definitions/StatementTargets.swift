@@ -19,7 +19,7 @@ struct StatementTargets {
     let schema: DatabaseSchema
     let session: DDLInterpreter.Session
 
-    /// Returns the tables that a statement may change directly, in the order of their names.
+    /// Returns the tables that a statement may change directly, sorted by name.
     func tables(changedBy statement: SQLTokens) -> [TableName] {
         let names: [TableName]
         do { names = try readTargets(of: statement) } catch { names = allNames(in: statement) }
@@ -41,7 +41,8 @@ struct StatementTargets {
             return [try session.readName(&tokens)]
         case "UPDATE": return try readUpdateTargets(&tokens)
         case "DELETE": return try readDeleteTargets(&tokens)
-        // The server logs SELECT, DO and CALL only if they call a routine that changes tables.
+        // The binlog contains SELECT, DO and CALL only if they call a stored routine that changes tables. The changed
+        // tables cannot be parsed from such a statement, so treat the statement as unknown syntax.
         default: throw UnknownSyntax()
         }
     }
@@ -83,7 +84,8 @@ struct StatementTargets {
         return targets
     }
 
-    /// Returns the tables of a list of joins. The result omits subqueries, because a statement cannot change them.
+    /// Returns the tables that occur in a comma-separated list of tables and joins. The result omits subqueries,
+    /// because a statement cannot change a subquery.
     private func readReferences(_ list: SQLTokens) throws(UnknownSyntax) -> [TableReference] {
         var references: [TableReference] = []
         for var item in list.items {

@@ -4,13 +4,14 @@ internal import ConnectDatabase
 internal import SQLClient
 internal import TextFormats
 
-/// The definitions of the tables at the task's position. The history of the definitions is stored in a topic, in
-/// Debezium's format.
+/// The definitions of the database tables at the task's binlog position. The history of the definitions is stored in a
+/// Kafka topic, in Debezium's format.
 ///
-/// Each record that this connector writes has a random ID and the ID of the previous record, and each source offset
-/// contains the ID of the latest record. Recovery follows this chain of IDs instead of comparing binlog positions.
-/// Recovery therefore ignores the records of a task that crashed before it stored its offset (docs/design/capture.md).
-/// Binlog positions are compared only if Debezium or a user wrote the offset.
+/// Each history record that this connector writes has a random ID and the ID of the previous record, and each source
+/// offset contains the ID of the latest record. When a task starts, it follows this chain of IDs to select the records
+/// that apply. It therefore ignores the records of a task that crashed before it stored its source offset
+/// (docs/design/capture.md). The task selects the records by binlog position only if Debezium or a user wrote the
+/// source offset.
 final class SchemaHistory {
     /// A statement and its effects, which become one record.
     struct Entry {

@@ -77,8 +77,8 @@ final class MySQLCatalog {
     var identity: String { variables["server_uuid"] ?? variables["server_id"] ?? "" }
     var lowercasesNames: Bool { variables["lower_case_table_names"] == "1" }
 
-    /// Passes the identity of the database server to `writer`, which derives the connector's ID for the event headers
-    /// from that identity. See `EventWriter.identifyConnector`.
+    /// Passes the identity of the database server to `writer`. The writer uses that identity to derive the connector ID
+    /// that it puts in the headers of change events. See `EventWriter.identifyConnector`.
     func identifyConnector(named name: String, to writer: EventWriter) {
         // MariaDB has no server UUID, and unrelated servers often have the same server ID. The host name and the data
         // directory therefore help to identify a MariaDB server.

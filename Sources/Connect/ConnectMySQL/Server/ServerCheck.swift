@@ -145,8 +145,8 @@ struct ServerCheck {
     /// Returns true if the database user's privileges may hide a table that the connector's filters match. Such a table
     /// matters because the binlog also contains the rows of tables that the user cannot see.
     func mayHideCapturedTables() throws -> Bool {
-        // Test for the global SELECT privilege, with which no table is hidden. Without that privilege, a query of a
-        // nonexistent database fails with a permission error.
+        // A user with the global SELECT privilege can see all tables. To test for that privilege, query a nonexistent
+        // database. The query fails with a permission error only if the user lacks the privilege.
         if try canReadAllTables(in: Self.missingName) { return false }
         let tables = settings[CaptureKeys.tablesIncluded]
         if Self.areAllNames(tables.texts) {
@@ -185,8 +185,8 @@ struct ServerCheck {
         }
     }
 
-    /// Returns the foreign keys with a CASCADE or SET NULL action. The server does not write the row changes that these
-    /// actions make to the binlog.
+    /// Returns the foreign keys whose CASCADE or SET NULL action changes rows without binlog events. The result is
+    /// empty for MySQL 9.6 and later.
     func cascadingKeys(captured: [TableName]) throws -> CascadingKeys {
         // From version 9.6 on, MySQL enforces foreign keys in the SQL layer instead of the storage engine, and
         // therefore writes cascaded changes to the binlog.

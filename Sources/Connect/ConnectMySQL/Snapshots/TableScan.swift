@@ -34,7 +34,7 @@ final class TableScan {
     private var current = RawRow()
     private var spare = RawRow()
 
-    /// Starts the query at the request's cursor.
+    /// Starts the query that reads the table. The query begins at the row that the cursor of `request` identifies.
     ///
     /// - Parameter suffix: The end of the query, such as a LIMIT clause.
     /// - Parameter isVerification: True if the rows are read for a comparison with the table's topic. Such a scan

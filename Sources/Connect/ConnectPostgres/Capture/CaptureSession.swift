@@ -4,7 +4,7 @@ internal import ConnectDatabase
 internal import SQLClient
 
 /// A task's database connections, and the state that depends on these connections. The task may discard the session
-/// after any step, and a new session resumes at the same position.
+/// between any two reads from the database. A new session then resumes at the task's current position.
 final class CaptureSession {
     /// The SQLSTATE with which pgoutput reports a missing publication.
     static let undefinedObjectState = "42704"

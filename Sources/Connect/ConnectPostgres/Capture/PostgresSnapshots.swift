@@ -3,13 +3,14 @@ internal import ConnectCapture
 internal import ConnectDatabase
 internal import SQLClient
 
-/// The reader of snapshots for PostgreSQL (docs/design/capture.md). It reads each group of rows (`SnapshotPart`) in one
-/// transaction. The task writes these rows after the events of all transactions that were visible to the reading
-/// transaction, and before all other events.
+/// The reader of snapshots for PostgreSQL (docs/design/capture.md). The reader reads each group of rows
+/// (`SnapshotPart`) in one database transaction. The task writes the rows to Kafka at the matching point of the change
+/// stream: after the events of all transactions that the reader could see, and before the events of all other
+/// transactions.
 final class PostgresSnapshots: SnapshotSource {
-    /// The number of recently streamed transactions that the task remembers, in order to check that they are visible in
-    /// each new snapshot. Older transactions need no check, because a streamed transaction is invisible only until its
-    /// commit finishes.
+    /// The number of recently streamed transactions that the task remembers, in order to check that each new snapshot
+    /// can see them. PostgreSQL can stream a transaction before queries can see it, but only while the commit is still
+    /// finishing. Older transactions therefore need no check.
     private static let recentTransactionsMax = 8_192
 
     /// The replication stream, or nil with `snapshot.mode=initial_only`.
@@ -23,7 +24,8 @@ final class PostgresSnapshots: SnapshotSource {
     private var tables: [PostgresCatalog.Table] = []
     private var recentTransactions: [UInt32] = []
     private weak var reader: SnapshotReader?
-    /// True once the replication stream has reached a transaction that the snapshot of `reader` does not see.
+    /// True once the replication stream has reached a transaction that is not visible in the database snapshot of
+    /// `reader`. The rows of that snapshot must then be written before the stream continues.
     private var isOvertaken = false
 
     init(

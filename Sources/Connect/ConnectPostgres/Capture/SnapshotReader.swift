@@ -29,7 +29,7 @@ final class SnapshotReader: SnapshotPart {
         }
     }
 
-    /// The number of rows that the reader reads from a table. Only `chunk` sorts the rows by their key.
+    /// How many rows the reader reads from a table. The rows are sorted by key only with the limit `chunk`.
     enum Limit {
         /// Reads one chunk if the snapshot is incremental and the table has a key. Otherwise reads all rows.
         case chunk
@@ -89,11 +89,13 @@ final class SnapshotReader: SnapshotPart {
             time: writer.events.now &* 1_000, transactionID: visibility.next, lsn: watermark)
     }
 
-    /// Locks the tables that this transaction reads. Returns the first table that DDL has changed since the transaction
-    /// began. The transaction is unusable in that case, because a rewritten table appears empty to it.
+    /// Locks the tables that the snapshot's transaction reads. Returns the first table that DDL has changed since the
+    /// transaction began. The transaction is then unusable, because a table that DDL has rewritten appears empty to an
+    /// older transaction.
     ///
-    /// A lock request can queue behind DDL that waits for another connection of the same task. PostgreSQL cannot detect
-    /// that deadlock, so the wait ends with a transient error, after which the task closes all its connections.
+    /// A deadlock is possible: the lock request can queue behind a DDL statement, which itself waits for another
+    /// connection of the same task. PostgreSQL cannot detect that deadlock. The lock request therefore times out with a
+    /// transient error, and the task then closes all its connections.
     func lockTables() throws -> TableName? {
         try catalog.connection.executeScript("SET LOCAL lock_timeout = '10s'")
         return try remaining.prefix(request.kind == .incremental ? 1 : .max).first {

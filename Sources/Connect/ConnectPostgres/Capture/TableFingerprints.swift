@@ -29,9 +29,11 @@ struct TableFingerprints {
         let definition: String
         /// The row versions (`xmin`) of the system catalog rows that make the table part of the publication.
         let publication: String
-        /// The number of rows that have been inserted, updated or deleted.
+        /// The number of the table's rows that have been inserted, updated or deleted, according to PostgreSQL's
+        /// statistics.
         let writes: String
-        /// The OID of the TOAST table, or nil if the table has no TOAST table or cannot become unlogged.
+        /// The OID of the table's TOAST table. A changed OID shows that the table may have been unlogged for a while.
+        /// The value is nil if the table has no TOAST table or cannot become unlogged.
         let toastTable: String?
     }
 
@@ -40,14 +42,15 @@ struct TableFingerprints {
 
     private var settings: PostgresSettings { catalog.settings }
 
-    /// Returns the tables that have a topic, and their fingerprints.
+    /// Returns each captured table whose change events go to a Kafka topic, together with the table's fingerprint. A
+    /// changed fingerprint reveals DDL.
     func read() throws -> [(
         table: PostgresCatalog.Table, fingerprint: TableCheckTracker.Fingerprint
     )] {
         let versions = try readVersions()
         let trees = Dictionary(grouping: coverage.tables, by: \.rootID)
-        // If the connector has no list of tables and does not maintain the publication, the user selects the tables
-        // through the publication.
+        // The connector's settings select the tables if they list tables or if the connector maintains a filtered
+        // publication. Otherwise the user selects the tables by adding them to the PostgreSQL publication.
         let usesFilters =
             !settings[CaptureKeys.tablesIncluded].isEmpty
             || settings[PostgresKeys.publicationMode] == .filtered
@@ -75,7 +78,8 @@ struct TableFingerprints {
     /// Returns the catalog row versions and the other inputs of each table's fingerprint, keyed by the table's OID.
     private func readVersions() throws -> [UInt32: Versions] {
         let hasFilters = catalog.connection.serverVersion >= 150_000
-        // The row in `pg_depend` changes when a table moves out of a published schema, and when the table moves back.
+        // Include the row version of `pg_depend`, so that the fingerprint changes when a table moves out of a published
+        // schema, even if the table later moves back.
         let schemas = """
             (SELECT string_agg(concat(n.xmin, ':', d.xmin), ',' ORDER BY n.oid, objid)
                 FROM pg_publication_namespace n JOIN pg_depend d ON refobjid = pnnspid

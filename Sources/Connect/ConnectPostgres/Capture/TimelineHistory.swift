@@ -9,8 +9,8 @@ struct WALIdentity: Equatable {
     var timeline: UInt32
 }
 
-/// The server's current timeline and its ancestors, which show whether an offset is valid after a failover
-/// (docs/design/capture.md).
+/// The PostgreSQL server's current timeline and its ancestor timelines. This history shows whether the connector's
+/// stored source offset is still valid after a database failover (docs/design/capture.md).
 struct TimelineHistory {
     let identity: WALIdentity
     /// For each ancestor timeline, the LSN at which the server's history branches off from that timeline.

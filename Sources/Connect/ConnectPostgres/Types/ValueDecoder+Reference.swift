@@ -26,7 +26,8 @@ extension ValueDecoder {
         case .timestamp: return (.instant, ifFinite(instant(column)))
         case .zonedTimestamp: return (.instant, ifFinite(instant(inUTC)))
         case .interval(asText: false):
-            // In events, a month has 365.25 / 12 days.
+            // Convert the interval to microseconds in the same way as change events do, with 365.25 / 12 days per
+            // month.
             let units: KeyValuePairs = [
                 "year": "31557600e6", "month": "2629800e6", "day": "86400e6", "hour": "3600e6",
                 "minute": "60e6", "microseconds": "1",

@@ -59,8 +59,8 @@ extension TableCheckTracker {
     /// `definition/logging/storage.topicName.topicID` without the unknown parts, and ends with `.e` if records of the
     /// topic have expired.
     package func stored(settingsDigest: String) -> String {
-        // Serialize the tables with a warning before the other tables. The size limit may drop the last tables of the
-        // list, and a restarted task could not rediscover the cause of a dropped warning.
+        // Serialize the tables that have a warning first, because the size limit may drop the last tables of the list.
+        // If a table with a warning were dropped, a restarted task could not rediscover the cause of the warning.
         let ordered = entries.map { ($1.incident == nil && $1.differingRows == nil ? 1 : 0, $0) }
             .sorted { $0 < $1 }
         var (members, bytes) = ([JSONValue.Member](), 0)

@@ -34,9 +34,9 @@ extension TableCheckTracker {
         return names.filter { known.contains(Self.digest(ofTopic: $0, state: nil).name) }
     }
 
-    /// Records `name` as the topic of a table, unless a topic is already recorded. `name` is the topic before the
-    /// connector's transforms. The deletion of the topic can then be detected even before the table is first compared
-    /// with the topic.
+    /// Assumes that a table's events go to the topic `name`, unless the table's topic is already known. `name` is the
+    /// topic name before the connector's transforms. With this assumption, the task can detect a deletion of the topic
+    /// even before the first comparison of the table with its topic.
     package mutating func assumeTopic(_ name: String, of table: String) {
         if entries[table]?.topic == nil { recordTopic(name, state: nil, of: table) }
     }
@@ -48,12 +48,12 @@ extension TableCheckTracker {
         setTopic(Self.digest(ofTopic: name, state: state), of: table)
     }
 
-    /// Updates the recorded state of the topics. If a topic has lost records since its previous listing, this method
-    /// requests a comparison of the table with the topic.
+    /// Updates the stored state of each captured table's topic. If a topic has lost records since the topics were last
+    /// listed, this method requests a comparison of that topic with its table.
     ///
-    /// - Parameter states: The state of each recorded topic that exists, by name.
-    /// - Parameter earlier: A copy of this value from before the topics were listed. This method skips a table whose
-    ///   recorded topic has changed since then, because `states` may be outdated for that topic.
+    /// - Parameter states: The current state of each existing topic, by topic name.
+    /// - Parameter earlier: A copy of this tracker from before `states` was fetched. This method skips a table whose
+    ///   stored topic state has changed since that copy was made, because `states` may be outdated for that topic.
     package mutating func updateTopics(
         to states: [String: TopicState], listedFor earlier: TableCheckTracker
     ) {
@@ -70,8 +70,8 @@ extension TableCheckTracker {
         entries[table]?.topic = current
         version += 1
         guard let known = entry.topic, known.name == current.name else { return }
-        // A changed topic ID means lost records only if the topic existed before. Otherwise the first event of a
-        // previously empty table has just created the topic.
+        // A changed topic ID means that records were lost only if the topic existed before. If the topic did not exist,
+        // the table was empty, and the table's first event has just created the topic.
         if current.id != known.id, !known.id.isEmpty {
             recordLostEvents(in: table, because: "The table's topic was deleted or recreated")
         } else if current.hasExpiredRecords, entry.outcome == .equal {

@@ -36,9 +36,9 @@ package struct TableCheckTracker: Sendable {
         /// A string that changes whenever the database's transaction log may have omitted some inserts, updates or
         /// deletes of the table.
         let logging: String
-        /// A string that changes when the database rewrites the table in a way that may mean that the table was
-        /// temporarily unlogged. The value is nil if the catalog has no such information for the table. A change from
-        /// nil or to nil is no evidence of a rewrite.
+        /// A string that changes when the database rewrites the table. Such a rewrite may mean that the table was
+        /// unlogged for a while, so that its changes produced no events. The value is nil if the database's catalog has
+        /// no such information for the table. A change from nil or to nil is no evidence of a rewrite.
         let storage: String?
 
         package init(definition: String, logging: String, storage: String? = nil) {
@@ -101,8 +101,9 @@ package struct TableCheckTracker: Sendable {
     /// The tables that are no longer captured, for example because of a rename, with the most recent table last. If
     /// such a table is captured again, its consumers have missed the changes that were made in between.
     var absentTables: [String] = []
-    /// The description of an incident that may have lost change events, if the incident occurred before the tracker had
-    /// the full list of captured tables. `update` records this incident for each table that it adds later.
+    /// The description of an incident in which change events may have been lost. The value is set only if the incident
+    /// occurred before the tracker had the full list of captured tables. `update` later applies the incident to each
+    /// table that it adds to the list.
     var unlistedLoss: String?
     /// The ID that the connector puts into the headers of its events, or nil if the task has never connected to the
     /// database.
@@ -274,8 +275,8 @@ package struct TableCheckTracker: Sendable {
             let delay = min(Self.retryDelayMin << min(entry.failures, 20), Self.retryDelayMax)
             entry.failures += 1
             entry.request?.notBefore = now + max(delay, readingTime)
-            // Show the failure in the table's status only if a request for a comparison is still pending. If the status
-            // shows differing rows, keep that result instead of the failure.
+            // Show the failed comparison in the table's status only if a request for a comparison is still pending. If
+            // an earlier comparison has found differing rows, keep showing that result instead of the failure.
             if entry.request != nil, entry.differingRows == nil { entry.outcome = outcome }
         } else {
             // An inconclusive comparison may have missed the differences that an earlier comparison found, for example

@@ -16,9 +16,9 @@ package struct EncodedRowIndex {
     }
 
     private enum State {
-        /// The key's latest record is a tombstone, and the table scan has not found the key.
+        /// The key's latest record is a tombstone, and the table scan has not returned a row with this key so far.
         case deleted
-        /// The key's latest record has a value, and the table scan has not found the key.
+        /// The key's latest record has a value, and the table scan has not returned a row with this key so far.
         case written
         case matched
         case needsComparison
@@ -32,13 +32,15 @@ package struct EncodedRowIndex {
 
     private let terminator: [UInt8]
     private let keysMax: Int
-    /// The entries by the hash of the encoded key.
+    /// The index entry for the latest record of each key, by the hash of the encoded key.
     private var entries: [Int: Entry] = [:]
-    /// The hashes of the decoded keys, which reveal a key that has several encodings.
+    /// The hashes of the decoded keys. The index uses these hashes to detect that two different byte sequences decode
+    /// to the same key, which makes the index unusable.
     private var decodedKeys: Set<Int> = []
     private var hasOmittedKeys = false
-    /// False if the bytes of a record's key do not identify the rows that the record affects, as with a truncate event.
-    /// The index then reports no row as equal to its record.
+    /// False if the index cannot determine the affected rows of some record from the bytes of the record's key. An
+    /// example is a truncate event, which affects all rows. An unusable index never reports that a table row equals its
+    /// record.
     package private(set) var isUsable = true
 
     /// Creates an empty index.
@@ -60,7 +62,8 @@ package struct EncodedRowIndex {
             && entries.values.allSatisfy { $0.state == .matched || $0.state == .deleted }
     }
 
-    /// Adds a record. The records of a partition must arrive in offset order, and before the first row.
+    /// Adds a record of the topic to the index. The caller must add the records of each partition in offset order, and
+    /// must add all records before it calls `addRow`.
     ///
     /// - Parameter decodeKey: Returns the record's decoded key, or nil if the record has no readable key.
     package mutating func addRecord<Failure>(

@@ -34,8 +34,9 @@ package enum InconclusiveCause: Equatable, Sendable {
     /// is the reason.
     case skippedValues(String)
 
-    /// True if this cause can prevent the comparison from finding a real difference. If the value is false, the cause
-    /// makes a comparison inconclusive only if the comparison finds a mismatch that the cause explains.
+    /// True if this cause can prevent the comparison of a table with its topic from finding a real difference. If the
+    /// value is false, this cause matters only when the comparison finds a mismatch that the cause could have produced.
+    /// Only then is the comparison inconclusive.
     var canHideDifferences: Bool {
         switch self {
         case .omittedRows, .unknownWriter, .placeholder: false

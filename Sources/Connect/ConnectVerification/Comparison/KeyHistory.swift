@@ -33,8 +33,8 @@ struct KeyHistory {
         case onlyInTopic
         case different(columns: [Int])
         /// The table row equals none of the key's records in the topic, but the row changed during the table scan. The
-        /// mismatch is therefore not proven: compaction may have removed the matching record, or the change may have
-        /// corrected a difference.
+        /// topic may therefore still be correct. Compaction may have removed the record that equals the row, or the
+        /// concurrent change may have corrected the difference.
         case undecided
         /// All comparable columns are equal, but the topic has only a placeholder for an unchanged large (TOAST)
         /// column.

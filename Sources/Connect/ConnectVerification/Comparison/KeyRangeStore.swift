@@ -56,7 +56,8 @@ final class KeyRangeStore {
         lists[index].buffer += bytes
     }
 
-    /// Passes the table rows of a range and then its records to `receive`, in the order in which they were appended.
+    /// Passes the contents of one range of key hashes to `receive`: first the table rows, and then the topic records.
+    /// Both are passed in the order in which they were appended.
     func forEachVersion(inRange range: Int, _ receive: (RowVersion) throws -> Void) throws {
         try forEachVersion(inList: 2 * range, receive)
         try forEachVersion(inList: 2 * range + 1, receive)

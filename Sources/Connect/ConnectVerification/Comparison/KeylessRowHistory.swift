@@ -8,8 +8,9 @@ struct KeylessRowHistory {
     /// The number of copies of the row according to the records that precede the table scan. The count applies the
     /// records in offset order, and ignores a deletion while the count is 0.
     private var copiesInOffsetOrder: Int64 = 0
-    /// The row's insertions minus its deletions, in the records that precede the table scan. Unlike
-    /// `copiesInOffsetOrder`, this sum does not depend on the order of the records, which is unknown across partitions.
+    /// The number of insert events minus the number of delete events for this row, among the records that were written
+    /// before the table scan. Unlike `copiesInOffsetOrder`, this sum does not depend on the order of the records. The
+    /// sum is used if the records are in several partitions, where their order is unknown.
     private var sum: Int64 = 0
     private var firstPartition: Int?
     private var isInSeveralPartitions = false
@@ -20,7 +21,8 @@ struct KeylessRowHistory {
     /// The number of copies of the row that the topic had before the table scan began.
     var copiesInTopic: Int64 { isInSeveralPartitions ? max(sum, 0) : copiesInOffsetOrder }
 
-    /// Applies a record that adds a copy (`change` is 1) or removes a copy (`change` is -1).
+    /// Updates the count of identical rows for one record of the topic. `change` is 1 if the record inserts the row,
+    /// and -1 if the record deletes the row.
     mutating func apply(
         _ change: Int64, from record: TopicRecordOrigin, truncations: TruncateEvents
     ) {
@@ -35,8 +37,9 @@ struct KeylessRowHistory {
     func verdict(truncations: TruncateEvents) -> KeyHistory.Verdict {
         if truncations.isInWindow, copiesInTable == 0 { return .equal }
         if let changeInWindow {
-            // The row changed during the table scan, so the scan may or may not have seen the change. If the table has
-            // several identical rows, the change could hide that the topic has too few or too many such rows.
+            // The row changed during the table scan, so the scan may or may not have seen the change. If several
+            // identical rows exist, the change could hide a wrong number of these rows in the topic. The result is
+            // therefore `equal` only if no count exceeds 1 or is negative.
             let counts = [copiesInTable, copiesInTopic, copiesInTopic + changeInWindow]
             return counts.allSatisfy { $0 == 0 || $0 == 1 } ? .equal : .undecided
         }

@@ -8,8 +8,8 @@ package final class TableComparison {
     /// A key for which the table and the topic are known to differ.
     package struct DifferingKey {
         package let group: Int
-        /// The number of the table's rows with this key, and the encoded record for such a row. The number exceeds 1
-        /// only for identical rows of a table without a key.
+        /// The number of the table's rows with this key, and the encoded Kafka record that would write such a row. The
+        /// number exceeds 1 only in a table without a primary key, where the whole row serves as the key.
         package let inTable: (count: Int64, payload: [UInt8])
         /// The number of rows with this key according to the topic's records, and the encoded record of one of these
         /// rows. If the topic has more rows with this key than the table has, `payload` is the latest record that wrote
@@ -25,8 +25,8 @@ package final class TableComparison {
         var columnNumbers: [String: Int] = [:]
         var truncations = TruncateEvents()
         var isKeyless = false
-        /// For each kind of mismatch, the first recorded cause that explains such a mismatch without a lost change
-        /// event.
+        /// For each kind of mismatch between a table and its topic, the first known harmless explanation, such as
+        /// expired records. An explained mismatch does not prove that the connector has lost a change event.
         var explanations: [TableComparisonResult.Finding: InconclusiveCause] = [:]
     }
 
@@ -187,8 +187,8 @@ package final class TableComparison {
     private func digests(of row: DigestedRow, in group: Int) throws -> [ValueDigest] {
         var digests = [ValueDigest](repeating: .absent, count: groups[group].columnNames.count)
         for (position, (name, digest)) in row.columns.enumerated() {
-            // Most rows list their columns in the same order, so first check whether the known column at this position
-            // has the same name. That check avoids a dictionary lookup.
+            // Find the column's number. Most rows list their columns in the same order, so first check whether the
+            // column's position in this row is also its number. That check avoids a dictionary lookup.
             let isInOrder = position < digests.count && groups[group].columnNames[position] == name
             if let number = isInOrder ? position : groups[group].columnNumbers[name] {
                 digests[number] = digest
@@ -246,9 +246,9 @@ package final class TableComparison {
         }
     }
 
-    /// Compares the table row of one key with the key's records. Adds a mismatch to `result`, and returns the kind of
-    /// the mismatch. Returns nil if the row equals the key's state in the topic, or if an `InconclusiveCause` explains
-    /// the mismatch.
+    /// Compares the table row of one key with the key's records in the topic. If they differ, this method adds the
+    /// mismatch to `result` and returns the kind of the mismatch. Returns nil if the row matches the records, or if an
+    /// `InconclusiveCause` explains the mismatch.
     private func addFinding(
         of state: KeyState, key: RowVersion.QualifiedKey, to result: inout TableComparisonResult
     ) -> TableComparisonResult.Finding? {

@@ -27,7 +27,7 @@ package struct TableComparisonResult {
     var skippedCount: Int64 = 0
     /// The first reason why the comparison is not conclusive, or nil if the comparison is conclusive.
     package internal(set) var skipCause: String?
-    /// True if a table could not be read to its end, for the reason in `skipCause`.
+    /// True if the comparison was given up because a table could not be read completely. `skipCause` has the reason.
     package internal(set) var isAbandoned = false
     private(set) var counts: [Finding: Int64] = [:]
     /// The example findings that the result shows, which are the findings with the lowest keys.

@@ -9,8 +9,9 @@ package enum ChangeEventContents {
         field("after", of: event).namedFields.map { Set($0.map(\.name)) }
     }
 
-    /// Returns the rows that a record removes and adds, in that order. Returns nil if the record has a key, is not a
-    /// change event, or lacks a row that its operation needs.
+    /// Returns the effects of a change event on a table without a key: first the deleted row, and then the inserted
+    /// row. Returns nil if the record has a key, is not a change event, or lacks the `before` or `after` row that its
+    /// operation needs.
     ///
     /// - Parameter columns: The table's current columns. Older records may have columns that were dropped later.
     static func keylessEffects(of record: ConnectRecord, columns: Set<String>)

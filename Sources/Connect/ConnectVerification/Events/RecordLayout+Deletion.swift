@@ -2,9 +2,10 @@ package import ConnectAPI
 
 /// The methods that build the delete records with which a repair removes a key from a topic.
 ///
-/// The table no longer has the row, and a record cannot be converted back into a row. A repair therefore builds the
-/// delete records by modifying the key's last record. To find the fields that must change, the repair compares the
-/// record of a sample insert event with the record of a sample delete event.
+/// The repair cannot build a normal delete event, because the table no longer has the row, and a transformed record
+/// cannot be converted back into a row. The repair therefore builds the delete records by modifying the key's last
+/// record. To find the fields that must change, the repair compares the record of a sample insert event with the record
+/// of a sample delete event.
 extension RecordLayout {
     /// Returns true if the delete records that `deletion(after:)` builds for a sample row equal the delete records that
     /// the connector's transforms and converters produce for that row.
@@ -15,7 +16,8 @@ extension RecordLayout {
         }
     }
 
-    /// Returns the decoded records that delete a row. `last` is the latest record that wrote the row.
+    /// Builds the records that delete a row from the topic, such as a delete event and a tombstone. The records are not
+    /// encoded yet. `last` is the latest record that wrote the row.
     package func deletion(after last: ConnectRecord) -> [ConnectRecord] {
         let write = samples.withOtherMetadata.create.value.value
         let rows = (
@@ -45,7 +47,8 @@ extension RecordLayout {
                 ValueDigest(new) != ValueDigest(written)
             else { continue }
             if ValueDigest(new) == rows.sample {
-                // This field holds the old row in a delete event, like the field `before` of Debezium's envelope.
+                // In the sample delete record, this field holds the old row, like the field `before` of Debezium's
+                // envelope. Set the field to the row that is being deleted.
                 changes[name] = rows.deleted
             } else if new.namedFields != nil {
                 changes[name] = applying((written, new), to: old, rows: rows)

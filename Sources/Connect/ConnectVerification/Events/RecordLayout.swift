@@ -27,14 +27,15 @@ package struct RecordLayout {
     /// The field values that mark a record as a deletion, such as `__deleted=true`. The list is empty if a delete
     /// record has a null row instead.
     private var deletionMarkers: [DeletionMarker] = []
-    /// True if a repair can build delete records with `deletion(after:)`. That method uses the records of a sample row
-    /// as a template. The value is false if values of the sample row would remain in the result, for example in a
-    /// header.
+    /// True if a repair can build correct delete records with `deletion(after:)`. That method uses the delete records
+    /// of a sample row as a template for other rows. The value is false if data of the sample row would leak into the
+    /// delete records of other rows, for example in a header.
     package private(set) var canConstructDeletions = false
 
     package var isKeyless: Bool { keylessColumns != nil }
 
-    /// True if a consumer receives no record that deletes a row. A tombstone without a key deletes nothing.
+    /// True if the deletion of a row produces no record from which a consumer could apply the deletion. For a table
+    /// without a key, a tombstone does not count, because such a tombstone identifies no row.
     package var discardsDeletes: Bool {
         isKeyless ? samples.original.delete == nil : samples.original.deletion.isEmpty
     }
@@ -68,7 +69,8 @@ package struct RecordLayout {
         }
     }
 
-    /// Returns the effects of a decoded record on the table's rows, or nil if the record does not have this layout.
+    /// Returns the changes that a decoded record makes to the table's rows: writes, deletions or a truncation. Returns
+    /// nil if the record does not have the structure that this layout describes.
     package func effects(of record: ConnectRecord, isPlaceholder: (Value) -> Bool = { _ in false })
         -> [RowEffect]?
     {
@@ -88,10 +90,11 @@ package struct RecordLayout {
         return [.write(DigestedRow(key: key, columns: columns))]
     }
 
-    /// Returns true if a record names this table and this connector's `topic.prefix` as its origin.
+    /// Returns true if the fields or headers of a record show that the record comes from this table and from a
+    /// connector with this connector's `topic.prefix`.
     ///
-    /// - Parameter isOnlyTable: True if the connector writes no other table to the topic. The record then needs to name
-    ///   only the connector.
+    /// - Parameter isOnlyTable: True if the connector writes no other table to the topic. The record then has to
+    ///   identify only the connector.
     package func isOwner(of record: ConnectRecord, isOnlyTable: Bool) -> Bool {
         origin.partsNamed(by: record).map { $0.connector && ($0.table || isOnlyTable) } ?? false
     }
@@ -117,8 +120,8 @@ package struct RecordLayout {
             let names = value.namedFields?.map(\.name)
         else { return nil }
         guard !rowPath.isEmpty else { return EncodedRowIndex(terminator: [], keysMax: keysMax) }
-        // In Debezium's envelope, `source.version` is the first value after the row, so its bytes mark the end of the
-        // row.
+        // In Debezium's envelope, `source.version` is the first value after the row. The bytes of that version string
+        // therefore mark where the row ends in an encoded record.
         guard rowPath == ["after"], names.starts(with: ["before", "after", "source"]),
             let version = value[path: ["source", "version"]]?.string
         else { return nil }
@@ -128,8 +131,9 @@ package struct RecordLayout {
                 EncodedRowIndex.row(in: $0, before: terminator)
             }
         }
-        // If two different rows have the same bytes before the terminator, the converter must have written
-        // `source.version` before the row. That field then cannot mark the end of the row.
+        // The two sample rows differ, so their encoded bytes before `source.version` should differ too. If these bytes
+        // are equal, the converter writes `source.version` before the row, and that field cannot mark the end of the
+        // row.
         return rows[0] == rows[1] ? nil : EncodedRowIndex(terminator: terminator, keysMax: keysMax)
     }
 
@@ -158,9 +162,10 @@ package struct RecordLayout {
         row.namedFields ?? [("value", row)]
     }
 
-    /// Returns the names of the nested fields that lead from a record's value to the row. The method follows the nested
-    /// structs that differ between the sample insert and the sample delete. If the sample delete has no value, the
-    /// method compares the inserts of two different rows instead.
+    /// Returns the path of field names that leads from a record's value to the table row, such as `["after"]`. The
+    /// method finds the path by following the nested structs that differ between a sample insert record and a sample
+    /// delete record. If the sample delete record has no value, the method compares the insert records of two different
+    /// rows instead.
     private static func findRowPath(in samples: SampleRecords) -> [String] {
         var write = samples.original.create.value.value
         var other = samples.original.delete?.value.value ?? .null

@@ -7,8 +7,8 @@ extension ConnectRecord {
     /// The fields of an event's `source` that are the same in all events of a table.
     private static let constantSourceFields = ["connector", "name", "db", "schema", "table"]
     private static let connectorHeader = "__debezium.context.connectorLogicalName"
-    /// The amount that is added to a timestamp to derive a second sample event. The amount exceeds a day in every time
-    /// unit, so the date changes too.
+    /// The amount that is added to the timestamps of a sample event to derive a second sample event. The amount exceeds
+    /// one day even in nanoseconds, so the date in the timestamp always changes too.
     private static let largeIncrement: Int64 = 100_000_000_000_001
 
     var createEvent: ConnectRecord { replacing(["op": .string("c")]) }

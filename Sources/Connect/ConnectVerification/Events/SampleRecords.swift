@@ -9,7 +9,8 @@ package protocol EventPipeline {
     /// Returns the encoded value of a record.
     func encodeValue(of record: ConnectRecord) throws(ConnectError) -> SharedBytes?
 
-    /// Encodes a record, and decodes the result as a consumer does. The headers of the result have the encoded bytes.
+    /// Encodes a record, and decodes the result as a consumer does. The header values are not decoded, and stay raw
+    /// bytes.
     func encodeAndDecode(_ record: ConnectRecord) throws(ConnectError) -> ConnectRecord
 }
 
@@ -32,8 +33,8 @@ struct SampleRecords {
     /// The records for the same sample row, from events with a different time and log position.
     let withOtherMetadata: Changes
     let withOtherRow: Changes
-    /// The records for the sample insert as it would come from a different connector, database or table. The list omits
-    /// a record that the transforms route to a different topic.
+    /// The records that the sample insert event would produce if the event came from a different connector, database or
+    /// table. The list omits a record if the transforms route that record to a different topic.
     let otherOrigins: [(part: RecordOrigin.Part, record: ConnectRecord)]
 
     /// The records of all sample events that write the original sample row: the snapshot event, two inserts and an

@@ -22,7 +22,8 @@ package struct WriterID: Equatable, Sendable {
         text = Self.groups(of: hash, lengths: [8, 4, 4])
     }
 
-    /// Returns the ID in an event's header, or nil if the event lacks the header.
+    /// Reads the connector's ID from the event's header `__debezium.context.runId`. Returns nil if the event lacks that
+    /// header.
     init?(of event: ConnectRecord) {
         guard
             let runID = event.headers.last(where: { $0.key == Self.headerName })?.value.value.string

@@ -94,7 +94,8 @@ extension Value {
         if case .map(let entries) = self { entries[name] } else { self.struct?[name] }
     }
 
-    /// The value of a nested field. The result is null if an enclosing field is null, and nil if a field is missing.
+    /// The value of a nested field. The result is the value `.null` if an enclosing field is null. The result is nil if
+    /// a field in the path does not exist.
     subscript(path path: [String]) -> Value? {
         var value = self
         for name in path where !value.isNull {

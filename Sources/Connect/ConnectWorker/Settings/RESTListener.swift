@@ -29,7 +29,8 @@ struct RESTListener: Hashable, Sendable {
         }
     }
 
-    /// Parses `metrics.listener`, which has no scheme, like the broker's setting. Returns nil for an empty value.
+    /// Parses the worker's setting `metrics.listener`. Like the broker's setting of that name, the value has the form
+    /// `host:port`, without a URL scheme. Returns nil for an empty value.
     static func parse(metricsAddress text: String) throws(InvalidValue) -> RESTListener? {
         guard !text.isEmpty else { return nil }
         let invalid = InvalidValue("The value must have the form host:port.")

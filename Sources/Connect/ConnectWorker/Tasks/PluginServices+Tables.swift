@@ -3,7 +3,8 @@ internal import ConnectVerification
 
 /// The methods that publish the verification state of a capture task's tables in the task's status and in the metrics.
 extension PluginServices {
-    /// The maximum number of tables in a status, which keeps the status record small. The metrics have all tables.
+    /// The maximum number of tables that a task's status lists. The limit keeps the status record small. The metrics
+    /// include all tables.
     private static let listedTablesMax = 200
     private static let stateFamily = PluginMetric.Family(
         "source_table_verification_state",

@@ -194,10 +194,11 @@ final class RecordPipeline {
         return encoded
     }
 
-    /// Decodes a record with the converters. The schema converters stop soon after `isCancelled` starts to return true.
-    /// The failure is then an interruption, so the record is neither skipped nor written to the dead-letter topic.
+    /// Decodes a record with the converters. Converters that use schemas abort soon after `isCancelled` starts to
+    /// return true. This method reports such an abort as an interruption and not as a bad record, so the record is
+    /// neither skipped nor written to the dead-letter topic.
     ///
-    /// - Parameter convertsHeaders: False if the headers of the result keep their encoded bytes.
+    /// - Parameter convertsHeaders: False to leave the header values as raw bytes.
     func decode(
         _ consumed: ConsumerRecord, convertsHeaders: Bool = true,
         isCancelled: @escaping @Sendable () -> Bool
@@ -213,7 +214,8 @@ final class RecordPipeline {
         return try result.get()
     }
 
-    /// Decodes only the key of a record. For `isCancelled`, see `decode`.
+    /// Decodes only the key of a record. If `isCancelled` starts to return true, the converter aborts, and this method
+    /// throws `interrupted`.
     func decodeKey(of record: ProducerRecord, isCancelled: @escaping @Sendable () -> Bool)
         throws(ConnectError) -> Value
     {

@@ -11,8 +11,8 @@ struct Correction {
     /// For a table without a key, the hash of the row. The task uses the hash to drop this correction if the row has
     /// changed since the repair began.
     ///
-    /// The hash is nil if the table no longer has the row. The correction then deletes a surplus row from the topic,
-    /// which is correct whether it happens before or after a concurrent change.
+    /// The hash is nil if the table no longer has the row. The correction then deletes the row from the topic. The task
+    /// never needs to drop that deletion, because the result is correct in any order with a concurrent change.
     var rowHash: Int?
 }
 
@@ -63,7 +63,8 @@ final class VerifiedTask: Sendable {
 
     // MARK: The repairing thread
 
-    /// Starts to record the keys that the task writes to `topics`. Returns false if another repair is running.
+    /// Begins a repair of `topics`. From now on, the task tracks the keys that it writes to these topics, so that the
+    /// repair does not overwrite newer changes. Returns false if another repair is running.
     func beginRepair(of topics: Set<Identifier>) -> Bool {
         repair.withLock { repair in
             guard repair == nil else { return false }
@@ -72,7 +73,8 @@ final class VerifiedTask: Sendable {
         }
     }
 
-    /// Queues a correction. Returns false if the queue is full.
+    /// Queues the records that correct one row, so that the task writes them to the topic. Returns false if the queue
+    /// is full.
     func enqueue(_ correction: Correction) -> Bool {
         let bytes = correction.records.reduce(0) {
             $0 + ($1.key?.count ?? 0) + ($1.value?.count ?? 0)
@@ -102,8 +104,8 @@ final class VerifiedTask: Sendable {
     var hasQueuedRecords: Bool { repair.withLock { $0?.queue.isEmpty == false } }
     var hasUnconfirmedRecords: Bool { repair.withLock { $0?.isUnconfirmed == true } }
 
-    /// Returns the queued repair records that the task must write after `batch`. This method first records the keys in
-    /// `batch`, so that no repair record overwrites a newer change.
+    /// Returns the queued repair records that the task must write after `batch`. This method first marks the keys in
+    /// `batch` as changed. Repair records for changed keys are dropped, so that they cannot overwrite a newer change.
     ///
     /// - Parameter events: The records of the batch before the transforms and the converters.
     func repairRecords(after batch: [ProducerRecord], events: ArraySlice<SourceRecord>)

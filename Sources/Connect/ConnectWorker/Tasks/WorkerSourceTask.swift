@@ -255,8 +255,8 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             throw error
         }
         services.reportRetryCause(stall)
-        // The task writes the records of a repair only after it has converted a batch. If the poll has returned no
-        // records, create a batch with one empty record.
+        // The task writes queued repair records only after a batch of polled records. If the poll has returned nothing,
+        // create a batch with one empty record, so that the repair records are still written.
         if records.isEmpty, verified?.task.hasQueuedRecords == true {
             records = [SourceRecord(sourcePartition: [:], sourceOffset: nil, record: nil)]
         }

@@ -35,9 +35,9 @@ enum BackgroundVerifier {
         }.detach()
     }
 
-    /// Finds the topics that have lost records, and requests a new comparison of their tables. This method runs even
-    /// with `verification.mode=off`, because the status then still shows the result of the last
-    /// `martlet connect verify`.
+    /// Finds the topics that have lost records, and requests a new comparison of these topics with their tables. This
+    /// method runs even with `verification.mode=off`. In that mode, the task's status still shows the result of the
+    /// last `martlet connect verify`, and lost records make that result outdated.
     private static func detectRemovedRecords(of task: VerifiedTask, _ services: PluginServices) {
         let tracker = task.checks.withState { $0.tracker }
         guard tracker.hasTopics else { return }

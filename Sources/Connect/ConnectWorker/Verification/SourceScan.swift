@@ -11,7 +11,7 @@ internal import Records
 /// topic's end offsets before the table scan, and ends when the connector has delivered every change that the scan may
 /// have seen. Each row passes through the connector's transforms and converters before it is compared with a record.
 final class SourceScan {
-    /// A topic whose tables have been read.
+    /// The state of a topic after the scan has read the tables whose events go to that topic.
     private struct ScannedTopic {
         /// The ID of the group in `TableComparison` that consists of this topic and the tables that are written to the
         /// topic.
@@ -26,16 +26,18 @@ final class SourceScan {
     /// The keys for which a comparison could not confirm that the table and the topic are equal. A repair compares only
     /// these keys again.
     struct RepairScope {
-        /// The keys that differ, or that changed during the table scan and could not be judged.
+        /// The keys for which the table and the topic differ, and the keys that could not be compared because their
+        /// rows changed during the table scan.
         var keys = KeyFilter()
-        /// The indexes of encoded records that the preceding comparison has built, keyed by topic. If an index shows
-        /// that a key's record equals its table row, the repair skips that key without decoding the record.
+        /// For each topic, the index of encoded records that was built by the comparison before the repair. If the
+        /// index shows that a key's record equals its table row, the repair skips that key without decoding the record.
         var indexes: [String: EncodedRowIndex] = [:]
     }
 
     private typealias Sample = (event: ConnectRecord, layout: RecordLayout)
 
-    /// The maximum number of keys in all indexes of a scan. This number of keys needs about 64 MiB.
+    /// The maximum total number of keys in the `EncodedRowIndex` values of one scan. This number of keys needs about 64
+    /// MiB of memory.
     private static let indexedKeysMax = 1_500_000
     private static let rowsPerProgressReport: Int64 = 32
     /// How often a background scan checks whether DDL is waiting for the scan's lock.
@@ -89,14 +91,15 @@ final class SourceScan {
                     group, because: "\(error)".masking(session.services.secrets))
             }
         }
-        // `mayMergeTables` lists the tables. A table that is created after that listing cannot cause a false
-        // difference. Its records come after the end offsets that were recorded before the scan, so they count as
-        // concurrent changes.
+        // If no two tables can share a topic, a topic's records need not contain the table's name. `mayMergeTables`
+        // checks only the tables that exist now, but a table that is created later cannot cause a false difference. The
+        // records of such a table come after the end offsets from before the scan, so they count as concurrent changes.
         guard try !router.mayMergeTables() else { return }
         for (name, topic) in topics { topics[name]?.hasOneTable = topic.layouts.count == 1 }
     }
 
-    /// Reads the tables that share a topic, unless their comparison would be unable to prove any difference.
+    /// Reads the rows of all tables that are written to one topic, and adds the rows to the comparison. Skips the
+    /// tables if it is already known that the comparison could not prove any difference between them and the topic.
     private func readTables(_ tables: [RoutedTable], into group: Int) throws {
         guard let samples = try deriveLayouts(of: tables, in: group) else { return }
         let layouts = samples.map(\.layout)
@@ -126,8 +129,8 @@ final class SourceScan {
         rangesBeforeWindow.filter { $0.key.topic.text == topic }
     }
 
-    /// Reads the records that the topic had before the table scan into an `EncodedRowIndex`. Returns nil if the records
-    /// cannot be compared as bytes.
+    /// Builds an `EncodedRowIndex` from the records that the topic had before the table scan began. Returns nil if the
+    /// topic's records cannot be compared with table rows as raw bytes.
     private func indexRecords(of topic: String, _ sample: Sample) throws -> EncodedRowIndex? {
         let keysMax = indexes.values.reduce(Self.indexedKeysMax) { $0 - $1.keyCount }
         guard keysMax > 0,
@@ -162,8 +165,9 @@ final class SourceScan {
             // Fail if the table's topic could not be determined earlier, even though the table may be readable now.
             // Otherwise the table could be compared with the wrong topic.
             if let failure = table.routingFailure { throw failure }
-            // The sample event must be read after the topics' end offsets were recorded, because a repair copies the
-            // metadata of the sample event into the delete events that it writes.
+            // Read the sample event only after the topics' end offsets were fetched. A repair copies the sample event's
+            // metadata into the delete events that it writes, so that metadata must not be older than the records below
+            // these offsets.
             let event = try reader.sampleEvent(of: table.name)
             do throws(ConnectError) {
                 let layout = try RecordLayout(
@@ -218,13 +222,14 @@ final class SourceScan {
             guard repair?.keys.mayContain(row.key) != false else { return }
             let payload = repair == nil ? [] : Correction(record, for: event).payload
             try session.comparison.add(row, to: group, payload: payload)
-            // An earlier row with this key matched its record in the index, and was therefore not added to the
-            // comparison. Add the current row again in its place, so that the comparison reports the duplicate key. The
-            // substitution is harmless, because the columns of a duplicate key are not compared.
+            // The table has two rows with this key. The first row matched its record in the index, and was therefore
+            // not added to the comparison. Add the second row twice, so that the comparison reports the duplicate key.
+            // Using the same row twice is harmless, because the columns of a duplicate key are not compared.
             if verdict == .duplicatesMatchedRow { try session.comparison.add(row, to: group) }
         }
-        // The scan converts rows in the same way as the task. A value that the conversion loses is therefore missing on
-        // both sides of the comparison, so report that such values were not compared.
+        // The scan converts rows in the same way as the task does. If the conversion loses a column value, the value is
+        // missing from both the scanned row and the topic's record, so the two still look equal. Report that such
+        // values were not compared.
         if let cause = reader.missingValuesCause(in: table.name) {
             declare(.skippedValues(cause), in: group)
         }
@@ -261,7 +266,7 @@ final class SourceScan {
         return try session.encode(record)
     }
 
-    /// Returns the row that a consumer would decode from the record of a table row.
+    /// Decodes the record that the scan has encoded for a table row, and returns the row as a consumer would see it.
     private func decodeRow(of record: ProducerRecord, layout: RecordLayout) throws(ConnectError)
         -> DigestedRow
     {
@@ -296,7 +301,7 @@ final class SourceScan {
 
     // MARK: Topics
 
-    /// Adds the topics' unread records to the comparison.
+    /// Reads the topics' records that this scan has not read yet, and adds them to the comparison with the tables.
     func readNewRecords() throws {
         let ranges = try session.scanner.offsetRanges(of: topics.keys.sorted())
         for (partition, range) in ranges where range.lowerBound > .zero {
@@ -345,8 +350,8 @@ final class SourceScan {
         for effect in effects {
             if owner == nil, layout.isKeyless { return declare(.foreignRecord, in: topic.group) }
             if let key = effect.key, repair?.keys.mayContain(key) == false { continue }
-            // Only for a record that writes a row does it matter whether this connector produced the record. A delete
-            // record removes the row from a consumer's copy of the table, whichever producer wrote it.
+            // Check which producer wrote the record only for inserts and updates. A delete record removes the row from
+            // a consumer's copy of the table, no matter which producer wrote the record.
             if case .write = effect, !isOwn {
                 origin.mayBeForeign = true
                 if layout.isKeyless { declare(.unknownWriter, in: topic.group) }

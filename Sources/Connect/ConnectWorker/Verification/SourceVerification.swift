@@ -94,7 +94,8 @@ final class SourceVerification {
         return true
     }
 
-    /// Reports the size of a topic's repair before anything is written. Returns false if the repair needs consent.
+    /// Reports how many rows the repair of a topic would correct, before the repair writes any record. Returns false if
+    /// the repair is so large that it needs the user's consent, and the user has not given that consent.
     private func announceRepair(of result: TableComparisonResult) -> Bool {
         guard let plan = RepairPlan(result) else { return true }
         session.announce(plan)
@@ -134,8 +135,8 @@ final class SourceVerification {
         try reader.markLogPosition()
         var scope = SourceScan.RepairScope(indexes: scan.indexes)
         if session.task == nil {
-            // If the connector is not running, waiting for it to catch up with the database may never succeed. Compare
-            // the tables with their topics first, and skip the wait if no row differs.
+            // The connector's task is not running on this worker, so a wait for the task to catch up with the database
+            // may never end. Compare the tables with their topics first, and skip the wait if no row differs.
             try scan.readNewRecords()
             let results = try session.compareTablesWithTopics()
             guard results.contains(where: \.hasFindings) else { return (results, scope) }
@@ -163,8 +164,9 @@ final class SourceVerification {
                     "differingRows": result.differingCount, "repairedRows": result.repairedCount,
                     "skipCause": result.skipCause ?? "",
                 ])
-            // If concurrent changes have prevented an exact count or a complete repair, show the differences that are
-            // known, and repeat the check with a backoff as after a failure.
+            // Concurrent changes can prevent an exact count of the differing rows, or a complete repair. In that case,
+            // show the known differences in the status, and repeat the comparison after the same backoff as for a
+            // failure.
             let needsRetry =
                 token != .intermediate && result.differingCount > 0
                 && (result.hasUndecidedKeys || isRepairUnfinished || dependsOnFailedRouting(result))
@@ -194,9 +196,9 @@ final class SourceVerification {
         return result.hasFindings ? Self.undecided : .equal
     }
 
-    /// Returns true if a comparison has ignored some records because they might come from another table, whose topic
-    /// could not be determined. The comparison must then be repeated, because the failure to determine a topic is often
-    /// caused by concurrent DDL.
+    /// Returns true if a comparison has ignored some records only because the topic of another table could not be
+    /// determined, so that the records might belong to that table. The comparison must then be repeated. The next
+    /// attempt may succeed, because the cause is often concurrent DDL.
     private func dependsOnFailedRouting(_ result: TableComparisonResult) -> Bool {
         router.isProvisional && result.skipCause == InconclusiveCause.foreignRecord.reason
     }

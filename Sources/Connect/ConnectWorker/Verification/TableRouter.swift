@@ -15,9 +15,9 @@ struct RoutedTable {
 final class TableRouter {
     private let session: VerificationSession
     private let reader: any CapturedTableReader
-    /// True once the connector's transforms have routed a table to a different topic.
+    /// True once the connector's transforms have changed the topic name in the events of any table.
     private var hasReroutedTable = false
-    /// True if a query has failed, so that the topic of a table is unknown.
+    /// True if the topic of some table is unknown, because the query for a sample row of that table has failed.
     private var hasUnroutedTable = false
     private var routedNames: Set<String> = []
 
@@ -25,9 +25,10 @@ final class TableRouter {
         (self.session, self.reader) = (session, reader)
     }
 
-    /// True if the transforms have rerouted no table so far, but a failed query has left the topic of some table
-    /// unknown. A later verification may then prove that no tables share a topic, and can then attribute the records
-    /// that do not contain their table's name.
+    /// True if a failed query is the only reason to suspect that several tables share a topic. The failure has left the
+    /// topic of some table unknown, while the transforms have not changed the topic of any other table. A later
+    /// verification may prove that each table has its own topic. That verification can then assign a record to its
+    /// table even if the record does not contain the table's name.
     var isProvisional: Bool { hasUnroutedTable && !hasReroutedTable }
 
     /// Returns the tables that the verification's options select, and all other tables that share a topic with a
@@ -48,9 +49,9 @@ final class TableRouter {
         return routed.filter { topics.contains($0.topic) }
     }
 
-    /// Returns true if the transforms may route a table's events to a different topic, so that several tables could
-    /// share a topic. Call this method after the table scan, so that the result covers the tables that were created
-    /// since the verification began.
+    /// Returns true if the transforms may change the topic of any table's events, so that several tables could share a
+    /// topic. Call this method after the table scan, so that the result includes the tables that were created since the
+    /// verification began.
     func mayMergeTables() throws -> Bool {
         guard !session.pipeline.steps.isEmpty else { return false }
         for table in try reader.tables()
@@ -89,7 +90,8 @@ final class TableRouter {
             do {
                 if try step.applies(to: record) { record = try step.apply(to: record) ?? record }
             } catch {
-                // Ignore a data error here. The table scan later reports that the transform rejects the sample event.
+                // Skip a transform that rejects the sample event with a data error. The table scan reports that
+                // rejection later.
                 guard error.kind == .data else { throw error }
             }
         }

@@ -42,8 +42,9 @@ struct TopicRepair {
         try session.waitUntilStreamed(by: reader)
         try scan.readNewRecords()
         var outcome = Outcome()
-        // Write all deletions first. A deleted row and a new row can have different record keys although a consumer
-        // treats them as one row, for example after a column was added to the primary key.
+        // Write all deletions before any rows, so that a deletion cannot remove a repaired row. A consumer can treat a
+        // deleted row and a new row as the same row although their record keys differ, for example after a column was
+        // added to the primary key.
         _ = try session.compareTablesWithTopics(onDifference: { difference in
             guard difference.inTopic.count > difference.inTable.count else { return }
             let last = try Correction(payload: difference.inTopic.payload).records[0]
@@ -91,18 +92,19 @@ struct TopicRepair {
         }
     }
 
-    /// Queues the records that delete a surplus row from the topic.
+    /// Queues the records that delete a row that the topic has too often, or that the table no longer has.
     ///
-    /// If the topic has too many copies of a row without a key, this method deletes all copies and then writes as many
-    /// copies as the table has. The result is then also correct for a consumer that has discarded the duplicates, or
-    /// that applies a delete event to all identical rows.
+    /// A table without a key can have identical rows. If the topic has too many of them, this method deletes all of
+    /// them and then writes as many as the table has. The result is then also correct for a consumer that has discarded
+    /// the duplicates, or that applies a delete event to all identical rows.
     private func deleteSurplusRows(
         _ difference: TableComparison.DifferingKey, with records: [ProducerRecord]
     ) throws {
         let (inTable, inTopic) = (difference.inTable, difference.inTopic)
         var row = inTable.count > 0 ? try Correction(payload: inTable.payload) : nil
         try enqueue(Correction(records: records, rowHash: row?.rowHash), times: inTopic.count)
-        // Write the rows to the same partition as the delete events, so that consumers receive the deletes first.
+        // Write the remaining identical rows to the same partition as the delete events, so that consumers receive the
+        // delete events first.
         row?.records[0].partition = records[0].partition
         try enqueue(row, times: inTable.count)
     }
@@ -114,8 +116,8 @@ struct TopicRepair {
         }
     }
 
-    /// Returns the records that delete a key whose latest record is `last`. Throws a data error unless a consumer would
-    /// read these records as the deletion of that key.
+    /// Builds the records that delete `key` from the topic. `last` is the key's latest record. Throws a data error if a
+    /// consumer would not interpret the built records as a deletion of that key.
     private func deletion(of key: RowKey, after last: ProducerRecord, scan: SourceScan) throws
         -> [ProducerRecord]
     {
@@ -141,7 +143,8 @@ struct TopicRepair {
 }
 
 extension RecordHeader {
-    /// Creates a record's header from a header that `VerificationSession.decode` has returned.
+    /// Converts a Connect header into a Kafka record header. The value of `header` must be raw bytes, as in the records
+    /// that `VerificationSession.decode` returns.
     fileprivate init(encoded header: Header) {
         let bytes: [UInt8]? = if case .bytes(let bytes) = header.value.value { bytes } else { nil }
         self.init(key: SharedBytes(utf8: header.key), value: bytes.map { SharedBytes($0) })

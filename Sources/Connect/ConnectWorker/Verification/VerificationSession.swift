@@ -189,7 +189,8 @@ final class VerificationSession {
         }
     }
 
-    /// Waits until the running task has made `isDone` true. Throws if the task ends or stalls before that.
+    /// Waits until `isDone` returns true, which depends on the progress of the connector's task. Throws if the task
+    /// ends or stalls first.
     func waitForTask(_ activity: String, until isDone: () throws -> Bool) throws {
         let start = services.uptime
         while try !isDone() {
@@ -218,7 +219,7 @@ final class VerificationSession {
             }, onFinding: onFinding, onDifference: onDifference)
     }
 
-    /// Runs the verification of the session's connector.
+    /// Compares the connector's tables with their topics, and returns the results.
     func compareTables() throws -> [TableComparisonResult] {
         // If a converter or a transform replaces NULL with a default, it changes table rows and topic records alike.
         // The comparison cannot detect that replacement, so the verification reports the replacement as a warning.

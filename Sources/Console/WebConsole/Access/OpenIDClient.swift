@@ -100,7 +100,8 @@ actor OpenIDClient {
         }
         let body = JSONValue(bytes: response.body)
         if response.isSuccess, let body { return body }
-        // Only the token endpoint receives POST requests. Some providers reject a grant with 403 instead of 400.
+        // A POST request always goes to the token endpoint, so these statuses mean that the provider has rejected the
+        // authorization code or the refresh token. The standard status is 400, but some providers respond with 403.
         if request.method == "POST", [400, 401, 403].contains(response.status) {
             throw rejection(body ?? .null)
         }

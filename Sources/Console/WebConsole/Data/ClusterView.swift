@@ -82,8 +82,9 @@ final class ClusterView: Sendable {
 
     /// Returns the topology to show, and the observed state of its brokers.
     ///
-    /// If the metadata is stale, this method removes the unreachable brokers from the leaders and ISRs, as an active
-    /// controller would. Otherwise the pages would show the replicas of these brokers as healthy.
+    /// If the metadata is stale, this method removes the unreachable brokers from the ISRs and no longer lists them as
+    /// leaders, as an active controller would do. Otherwise the console's pages would show the replicas on these
+    /// brokers as healthy.
     func observedTopology() async throws(ClientError) -> (
         topology: Topology, brokers: MonitoredBrokers
     ) {

@@ -283,7 +283,8 @@ extension APICall {
             of: ConfigResource(.broker, name), try configChanges(in: "settings"))
     }
 
-    /// Returns the changes in an object parameter. A null value removes the config.
+    /// Reads config changes from a request parameter that holds a JSON object of config names and values. A null value
+    /// deletes the config.
     func configChanges(in parameter: String) throws(APIError) -> [ConfigChange] {
         try parameters.objectMembers(parameter).map { name, value in
             value.map { .set(name, $0) } ?? .delete(name)

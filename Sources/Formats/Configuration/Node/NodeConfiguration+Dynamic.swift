@@ -38,10 +38,10 @@ extension NodeConfiguration {
         return result
     }
 
-    /// Returns the TLS and SASL settings whose values in `resolved` differ from this configuration.
+    /// Returns the TLS and SASL settings whose values in `resolved` differ from their values in this configuration.
     ///
-    /// - Parameter resolved: The properties that this configuration was parsed from, with their variables resolved
-    ///   again.
+    /// - Parameter resolved: The properties that this configuration was parsed from, after their variables were
+    ///   replaced again with the current contents of the secret files.
     public func renewedSecrets(in resolved: [String: String]) -> [String: String] {
         resolved.filter { name, value in
             let setting = SettingTables.broker(withListenerPrefix: name)?.name ?? ""

@@ -59,7 +59,8 @@ extension SettingTables {
         ]
     }
 
-    /// The definitions with which the controller validates changes of a topic's state.
+    /// The definitions of the topic configs in which Martlet stores its own state. The controller validates changes of
+    /// these configs against the definitions.
     @_optimize(none) static var topicState: [Setting] {
         [
             .long(

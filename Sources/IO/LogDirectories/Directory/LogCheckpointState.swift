@@ -10,17 +10,18 @@ public struct LogCheckpointState: Hashable, Sendable {
     public var logStartOffset: Offset
     /// The offset up to which the log was compacted.
     public var cleanedUpTo: Offset
-    /// The offset up to which the log is known to have been durable, for example according to the journal. This value
-    /// does not take the checkpoint files or the log's manifest file into account.
+    /// The offset up to which the log is known to have been durable, from evidence other than the checkpoint files and
+    /// the log's manifest file. An example of such evidence is the log directory's write-ahead journal.
     public var durableEnd = Offset.zero
-    /// The end offset of the records that this log may lack because the journal has lost them, or because the journal
-    /// replay could not write them to the log. The value is zero if that offset is unknown, and nil if there are no
-    /// such records.
+    /// The end offset of the records that this log may have lost. Such a loss occurs if the write-ahead journal has
+    /// lost the records, or if the journal replay could not write the records to the log. The value is zero if the end
+    /// offset is unknown, and nil if no records may be lost.
     public var lostEnd: Offset?
     /// The log directories whose journals were replayed during this startup. The value is nil if the log is opened
     /// after startup.
     public var replayedJournals: Set<DirectoryID>?
-    /// True if the previous process in the log directory wrote a manifest file for each of its logs.
+    /// True if the log should have a manifest file, because the last process that used the log directory was Martlet.
+    /// Martlet writes a manifest file for each log, whereas Apache Kafka does not.
     public var expectsManifest = false
 
     public init(

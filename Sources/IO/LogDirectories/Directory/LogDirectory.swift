@@ -115,8 +115,8 @@ public final class LogDirectory: Sendable {
         public var files: [String] = []
         /// True if the directory has a `KafkaGuard` subdirectory or a journal.
         var wasUsedByMartlet = false
-        /// True if the directory has a `KafkaGuard` subdirectory, which keeps Apache Kafka from starting. Kafka has
-        /// then not run since the journal was written.
+        /// True if the directory has a `KafkaGuard` subdirectory, which keeps Apache Kafka from starting. A guard
+        /// therefore proves that Kafka has not changed the logs since Martlet wrote the directory's journal.
         public var hasGuard = false
         /// The clean shutdown marker with its broker epoch, or nil after an unclean shutdown.
         public var cleanShutdown: CleanShutdownFile.Marker?
@@ -171,9 +171,9 @@ public final class LogDirectory: Sendable {
                 recoveryPoint: recoveryPoints[partition] ?? .zero,
                 logStartOffset: logStarts[partition] ?? .zero,
                 cleanedUpTo: cleanerOffsets[partition] ?? .zero)
-            // A checkpoint file without Martlet's checksum shows that Apache Kafka has used this directory. The
-            // exception is an empty high watermark checkpoint, whose missing checksum does not prove that Kafka has
-            // run.
+            // Martlet adds a checksum to its checkpoint files, so a file without that checksum shows that Apache Kafka
+            // has used this directory. An empty high watermark checkpoint is the exception, and does not prove that
+            // Kafka has run.
             let wasUsedByKafka =
                 wasWrittenByKafka || areHighWatermarksFromKafka && !highWatermarks.isEmpty
             checkpointState.expectsManifest = wasUsedByMartlet && !wasUsedByKafka
@@ -221,9 +221,9 @@ public final class LogDirectory: Sendable {
         return contents
     }
 
-    /// Durably removes the clean shutdown marker and the registration file. The broker then registers as after an
-    /// unclean shutdown, so that the controller no longer assumes that the broker has all of its records. Call this
-    /// before a change that removes the evidence of a loss.
+    /// Durably removes the clean shutdown marker and the file with the broker's last registration. The controller then
+    /// treats the broker's next registration as an unclean shutdown, and no longer assumes that the broker has all of
+    /// its records. Call this method before any change that would make a loss of records undetectable.
     package func forgetRegistration() throws(LogError) {
         for name in [CleanShutdownFile.name, Self.registrationFileName] {
             try onDisk { () throws(FileError) in

@@ -24,7 +24,8 @@ public struct SwapEvidence {
         }
     }
 
-    /// Returns the current logs that may have replaced the deleted log at `path`, in the order of their paths.
+    /// Returns the logs that may have replaced the `-delete` log at `path`, sorted by path. These logs are the current
+    /// logs of the same partition in any log directory.
     public func possibleReplacements(ofLogAt path: String)
         -> [(partition: TopicPartition, path: String)]
     {
@@ -43,9 +44,9 @@ public struct SwapEvidence {
         deletedPartitions.contains(Self.partitionName(Self.nameWithoutSuffix(path)))
     }
 
-    /// Returns the paths in `deleted` whose files can be removed. While any log directory is unreadable, a deleted log
-    /// is kept unless its partition has a current log. A future log may have replaced the deleted log, and that
-    /// replacement may be on the failed disk.
+    /// Returns the `-delete` logs in `deleted` whose files can be removed. While any log directory is unreadable, a
+    /// `-delete` log is kept unless a readable directory has a current log for its partition. The reason is that a
+    /// future log on the failed disk may have replaced the `-delete` log, which may then be the only readable copy.
     public func removable(_ deleted: [String], areAllDirectoriesReadable: Bool) -> [String] {
         guard !areAllDirectoriesReadable else { return deleted }
         return deleted.filter {
@@ -53,7 +54,8 @@ public struct SwapEvidence {
         }
     }
 
-    /// Returns `<topic>-<n>.<unique ID>` for the path of a future log or a deleted log.
+    /// Returns the directory name of a future log or a deleted log without its `-future` or `-delete` suffix. The
+    /// result has the form `<topic>-<partition>.<unique ID>`.
     private static func nameWithoutSuffix(_ path: String) -> Substring {
         let name = path.split(separator: "/").last ?? ""
         return name[..<(name.lastIndex(of: "-") ?? name.endIndex)]
@@ -81,8 +83,8 @@ extension LogDirectory.Contents {
         recoveryPoints[name] = row(\.recoveryPoints)
         logStarts[name] = row(\.logStarts)
         highWatermarks[name] = row(\.highWatermarks)
-        // Drop the cleaner offset. The former future log may have been copied from the leader's log, and can then have
-        // uncompacted records below that offset.
+        // Do not inherit the cleaner offset. The former future log may have been copied from the leader's log, so it
+        // can have uncompacted records below the cleaner offset of the replaced log.
         cleanerOffsets[name] = nil
         futures.removeAll { $0.path == path }
     }

@@ -61,8 +61,8 @@ public struct OffsetCheckpoint: Sendable {
         try file.replace(with: Self.render(offsets))
     }
 
-    /// Like `write`, but if the file already has these offsets, this method syncs the file without rewriting it. That
-    /// sync still reveals a failed or stalled disk on an idle node.
+    /// Stores the offsets like `write`. If the file already has these offsets, this method only syncs the file. The
+    /// sync lets an idle node detect a failed or stalled disk.
     public func update(_ offsets: [TopicPartition: Offset]) throws(FileError) {
         let (bytes, fileSystem) = (Self.render(offsets), file.fileSystem)
         if fileSystem.exists(file.path) {

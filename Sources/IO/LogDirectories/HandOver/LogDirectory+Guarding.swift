@@ -12,9 +12,9 @@ extension LogDirectory {
     /// Durably creates the `KafkaGuard` subdirectory, which keeps Apache Kafka from starting. Call this method before
     /// the first change to a log, and while the clean shutdown marker still exists.
     ///
-    /// Once the guard exists, startup treats a missing or corrupt journal as a possible loss of records. No records can
-    /// be lost if the previous process has stopped cleanly or has run without a journal. In that case, this method
-    /// first replaces a missing or corrupt journal with an empty journal.
+    /// Once the guard exists, startup treats a missing or corrupt journal as a possible loss of records. That alarm
+    /// would be false if the previous process has stopped cleanly or has run without a journal. In these two cases,
+    /// this method therefore first replaces a missing or corrupt journal with an empty journal.
     ///
     /// - Parameter salt: A random value for the header of a new journal.
     public func createGuard(salt: @autoclosure () -> UInt32) throws(LogError) {

@@ -4,15 +4,15 @@ public import Model
 public import Ports
 internal import Synchronization
 
-/// The write-ahead journal of one log directory. It makes the small appends of all partitions durable with one sync,
-/// like BookKeeper's journal (decision 0346).
+/// The write-ahead journal of one log directory. The journal makes the small appends of all partitions durable with one
+/// sync, like BookKeeper's journal (decision 0346).
 ///
-/// This class executes the effects of `JournalState`, and all event loops share it. The journal's own flusher encodes,
-/// writes and syncs each group of entries, so that no event loop waits for the file, and no journal write queues behind
-/// the syncs of segments.
+/// The state machine `JournalState` makes the decisions, and this class performs the resulting I/O. All event loops
+/// share the journal. The journal has its own flusher, which encodes, writes and syncs the entries in the background.
+/// No event loop therefore waits for the file, and no journal write queues behind the syncs of segments.
 ///
-/// The journal accepts *commits* (entries that an event loop submits together) after `open` and `start`, and until
-/// `drain` or `close`.
+/// A *commit* is a set of entries that an event loop submits together. The journal accepts commits after `open` and
+/// `start`, and until `drain` or `close`.
 public final class Journal: Sendable {
     public typealias Completion = @Sendable (_ succeeded: Bool) -> Void
 
@@ -26,11 +26,12 @@ public final class Journal: Sendable {
         let write: JournalState.Write
         let header: JournalHeader
         let headerBlock: SharedBytes?
-        /// The journal's file, as the one-element list that the flusher's `sync` method takes.
+        /// The journal's file. The file is wrapped in a list because the flusher's `sync` method takes a list.
         let files: [any File]
     }
 
-    /// The effects of one event, which the journal performs after it has released its lock.
+    /// The actions that result from one change of the journal's state. The journal collects the actions while it holds
+    /// its lock, and performs them after it has released the lock.
     private struct Work {
         var write: PreparedWrite?
         var durableCommits: [Waiter] = []
@@ -84,7 +85,8 @@ public final class Journal: Sendable {
     /// The number of bytes in the ring buffer that the journal has not released yet.
     public var liveBytes: Int { protected.withLock { $0.state?.liveBytes ?? 0 } }
 
-    /// The fraction of the ring buffer that is used by unreleased entries and by entries that wait to be written.
+    /// The fraction of the journal's ring buffer that is in use. The fraction includes the written entries that the
+    /// journal must still keep, and the entries that wait to be written.
     public var usedFraction: Double { protected.withLock { $0.state?.usedFraction ?? 0 } }
 
     /// The start time of the journal's write or sync in progress, or nil if the journal is idle.
@@ -121,9 +123,9 @@ public final class Journal: Sendable {
         protected.withLock { $0.onFailure = $0.isClosed ? nil : onFailure }
     }
 
-    /// Makes the journal keep all entries that it writes from now on, until `releaseGroups` permits their release.
-    /// Returns the journal position from which entries are kept, or nil if the journal is not open. Call this before
-    /// `submit`.
+    /// Makes the journal keep all entries that it writes from now on, until a call of `releaseGroups` lets the journal
+    /// discard them. Returns the journal position from which entries are kept, or nil if the journal is not open. Call
+    /// this method before `submit`.
     public func retainGroups() -> Int? { protected.withLock { $0.state?.retainGroups() } }
 
     /// Lets the journal discard the entries before the journal position `position`, or all entries if `position` is
@@ -132,8 +134,8 @@ public final class Journal: Sendable {
         apply(on: loop) { $0.releaseGroups(below: position, now: loop.clock) }
     }
 
-    /// Rejects further entries, and closes the journal once the logs no longer need any entry. The completion's
-    /// argument is true if the journal is empty. Call this on `loop`.
+    /// Rejects further entries, and closes the journal once no partition log needs any journal entry for recovery. The
+    /// completion's argument is true if the journal is empty. Call this method on `loop`.
     public func drain(on loop: any EventLoop, completion: @escaping Completion) {
         let work = protected.withLock { protected in
             let waiter = Waiter(loop: loop, completion: completion)
@@ -220,8 +222,8 @@ public final class Journal: Sendable {
         // previous sync.
         if let write = work.write { perform(write, on: loop) }
         for waiter in work.durableCommits {
-            // A direct call of the completion is safe here. This code runs only from the flusher's callback, so the
-            // completion never runs inside a call of `submit`.
+            // Calling the completion directly is safe, because this loop runs only in the flusher's callback. The
+            // completion therefore never runs reentrantly inside a call of `submit`.
             if waiter.loop === loop { waiter.completion(true) } else { post(true, to: waiter) }
         }
         post(false, to: work.failed)
@@ -260,8 +262,9 @@ public final class Journal: Sendable {
         }
     }
 
-    /// Writes the new header, the blocks that extend the file, and the group of entries, as far as `prepared` has these
-    /// parts. Does not sync the file. Returns the error of the first write that fails. Blocks on disk I/O.
+    /// Performs a prepared write, which has up to three parts: a new journal header, blocks that extend the file, and a
+    /// group of entries. Does not sync the file. Returns the error of the first file write that fails. Blocks on disk
+    /// I/O.
     private func write(_ prepared: PreparedWrite) -> FileError? {
         let (write, header, file) = (prepared.write, prepared.header, prepared.files[0])
         do throws(FileError) {

@@ -8,7 +8,8 @@ public import Ports
 /// block on disk I/O.
 public struct JournalFile: Sendable {
     public static let name = LogDirectory.journalFileName
-    /// The suffix that a broker appends to the first line of its registration file if the log directory has a journal.
+    /// The suffix that shows that a log directory has a journal. The broker appends the suffix to the first line of the
+    /// file `.martlet_registration`, in which the broker stores its registration with the controller.
     public static let registrationSuffix = " journal"
     private static let version: UInt8 = 0
 
@@ -129,9 +130,10 @@ public struct JournalFile: Sendable {
         return scanner.isDamaged
     }
 
-    /// Returns a header for an empty journal that reuses the already initialized part of this file's ring buffer, so
-    /// that the file need not grow again. The result is based on the header `empty`, whose new salt invalidates the old
-    /// entries. Returns `empty` unchanged if the journal is damaged, or if its capacity or its format has changed.
+    /// Returns a header for an empty journal that reuses the initialized part of this file's ring buffer, so that the
+    /// file need not grow again. The result is a copy of the header `empty`. That header has a new random salt, which
+    /// makes the old entries in the ring buffer invalid. Returns `empty` unchanged if the journal is damaged, or if the
+    /// journal's capacity or format has changed.
     func keepingRing(in empty: JournalHeader) throws(LogError) -> JournalHeader {
         guard let header, header.capacity == empty.capacity, header.salt != empty.salt,
             header.initializedBytes > 0,
@@ -140,8 +142,8 @@ public struct JournalFile: Sendable {
         else { return empty }
         var kept = empty
         kept.initializedBytes = header.initializedBytes
-        // The new header has a different start position, so scan the ring buffer with that header, as the next startup
-        // would. Reuse the ring buffer only if the scan finds neither damage nor entries.
+        // The next startup will scan the ring buffer from the start position in the new header, which differs from the
+        // old position. Run that scan now, and reuse the ring buffer only if the scan finds neither damage nor entries.
         var hasGroups = false
         return try forEachGroup(under: kept) { _ in hasGroups = true } || hasGroups ? empty : kept
     }

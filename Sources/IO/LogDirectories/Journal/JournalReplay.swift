@@ -15,16 +15,18 @@ public struct JournalReplay: Sendable {
     /// The journal entries of one log that the journal replay could not write to that log's segments.
     public struct UnmatchedLog: Sendable {
         public enum Cause: Sendable {
-            /// No log has a valid manifest file with the log ID that the journal entries contain. This is normal after
-            /// Apache Kafka has used the directory, or after the log was deleted.
+            /// The partition log of the journal entries was not found: no log has a valid manifest file with the log ID
+            /// that the entries contain. This is normal after Apache Kafka has used the directory, or after the log was
+            /// deleted.
             case noManifest
-            /// The log conflicts with the entries. Either the log was replaced by an older copy that lacks a truncation
-            /// made before the entries were written, or the log has different batches at the entries' positions.
+            /// The partition log contradicts the journal entries in one of two ways. The log may have been replaced by
+            /// an outdated copy, from before a truncation that preceded the entries. Or the log has different record
+            /// batches at the file positions of the entries.
             case conflict
         }
 
-        /// The identity of the log. Its generation, which counts the log's truncations, is the highest generation in
-        /// the unwritten entries.
+        /// The identity of the partition log. The identity includes a generation, which counts the log's truncations.
+        /// This value has the highest generation among the journal entries that could not be written.
         public internal(set) var source: JournalEntry.Source
         public internal(set) var offsets: Range<Offset>
         public let cause: Cause
@@ -40,12 +42,14 @@ public struct JournalReplay: Sendable {
     public private(set) var isDamaged = false
     /// True if the journal's file or its header is missing.
     public private(set) var isMissing = false
-    /// The offset after the last replayed batch, by the path of the log.
+    /// For each partition log, the offset after the last record batch that was replayed from the journal. The key is
+    /// the path of the log.
     public private(set) var durableEnds: [String: Offset] = [:]
-    /// The logs in which replay has found batches that the segments lacked.
+    /// The partitions whose segments lacked record batches that the replay has found in the journal.
     public private(set) var restoredLogs: [TopicPartition] = []
     public private(set) var unmatchedLogs: [UnmatchedLog] = []
-    /// The segments that replay has written, and their directories.
+    /// The segment files that the journal replay has written, and their directories. The caller must sync these paths
+    /// before it resets the journal.
     public private(set) var unsyncedPaths: [SyncPath] = []
 
     /// Replays the journal of `directory`.
@@ -107,8 +111,8 @@ public struct JournalReplay: Sendable {
         }
     }
 
-    /// Copies the entries that replay could not write to their logs into the set-aside store, which keeps removed
-    /// records for an operator. Returns the store's new entries.
+    /// Copies the journal entries that could not be written to their partition logs into the set-aside store, which
+    /// keeps removed records for an operator. Returns the new items of that store.
     public func setAside(
         _ logs: [UnmatchedLog], now: Timestamp, random: () -> UInt64
     ) throws(LogError) -> [SetAsideEntry] {

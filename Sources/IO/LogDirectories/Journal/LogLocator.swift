@@ -2,12 +2,14 @@ internal import Journaling
 internal import Model
 internal import Ports
 
-/// The search for the log that a journal entry belongs to. The log may have been renamed for a deletion, moved into the
-/// set-aside store, restored under another name, or moved to another log directory by an operator.
+/// The search for the partition log that a journal entry belongs to. The log may no longer be at its original path. It
+/// may have been renamed for a deletion, moved into the store that keeps removed records for an operator, restored
+/// under another name, or moved to another log directory by an operator.
 struct LogLocator {
     enum Location {
         case found(path: String, ReplayTarget)
-        /// The log is gone, and a newer log of the same partition has a valid manifest.
+        /// The journal entry's log no longer exists. The partition has a newer log, whose valid manifest file has a
+        /// different log ID.
         case replaced
         case unknown
     }
@@ -15,8 +17,8 @@ struct LogLocator {
     private let fileSystem: any FileSystem
     /// The log directories in the order in which they are searched.
     private let directories: [String]
-    /// All logs of the node that have a valid manifest file, by log ID. The locator builds this map only when the
-    /// directory with a partition's name does not hold the log of a journal entry. Until then, the value is nil.
+    /// All partition logs of the node that have a valid manifest file, by log ID. The value is nil until the locator
+    /// first fails to find a journal entry's log at its usual path, `<topic>-<partition>`.
     private var allLogs: [UUID: (path: String, target: ReplayTarget)]?
 
     init(in directory: String, among others: [String], on fileSystem: any FileSystem) {

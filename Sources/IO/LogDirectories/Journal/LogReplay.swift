@@ -7,8 +7,8 @@ internal import Records
 /// The replay of the journal entries of one log.
 struct LogReplay {
     let location: LogLocator.Location
-    /// The journal entries that wait to be written to the log's segments. The entries no longer contain the bytes that
-    /// the log had already synced.
+    /// The journal entries that wait to be written to the log's segments. Any bytes that the log had already synced to
+    /// its segments have been removed from these entries.
     private var pending: [JournalEntry] = []
     /// The offset after the last batch that the replay has written to the log.
     private(set) var end: Offset?
@@ -58,7 +58,8 @@ struct LogReplay {
         unmatched?.offsets = start..<max(earlier.offsets.upperBound, entry.offsets.upperBound)
     }
 
-    /// Writes the pending entries, with one write for each run of adjacent entries.
+    /// Writes the pending journal entries to the log's segments. Entries that are adjacent in a segment share one
+    /// write.
     mutating func write(isDryRun: Bool, on fileSystem: any FileSystem) throws(LogError) {
         guard case .found(let logPath, _) = location else { return }
         var rest = pending[...]
@@ -108,9 +109,9 @@ struct LogReplay {
         try file.write([batches], at: position)
     }
 
-    /// Returns true if the segment's bytes (`present`) have a different valid batch at a position where one of the
-    /// journal's `batches` starts. A power loss cannot cause that difference, so the log must have received other
-    /// appends after it lost the journal's batches.
+    /// Returns true if the segment (`present`) and the journal (`batches`) have different valid record batches at the
+    /// same position. A power loss alone cannot cause that difference. The log must have lost the journal's batches and
+    /// then received other appends.
     private static func hasOtherBatch(_ present: SharedBytes, than batches: SharedBytes) -> Bool {
         var position = 0
         while position < present.count, let expected = validBatch(in: batches, at: position) {

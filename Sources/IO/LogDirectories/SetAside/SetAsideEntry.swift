@@ -73,8 +73,9 @@ public struct SetAsideEntry: Hashable, Sendable {
         time = Timestamp(milliseconds)
     }
 
-    /// Returns how long the node keeps this entry, or nil if the entry stays until an operator discards it. A stray log
-    /// that has records never expires, because Apache Kafka keeps stray logs too.
+    /// Returns how long the node keeps the removed records of this entry, or nil if the node keeps them until an
+    /// operator discards them. The entry of a non-empty stray log never expires, because Apache Kafka does not delete
+    /// stray logs either.
     ///
     /// - Parameter configured: The value of `log.set.aside.retention.ms`, or nil for no limit.
     public func retention(configured: Duration?) -> Duration? {

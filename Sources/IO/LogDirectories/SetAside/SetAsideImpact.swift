@@ -3,8 +3,9 @@ public enum SetAsideImpact: String, Hashable, Sendable, CaseIterable {
     /// Segment files or the journal were missing at startup, and the replica then became the leader without the missing
     /// records. The set-aside entry holds no records, and exists only to report the loss.
     case lost
-    /// There is evidence that the records in the set-aside entry were committed, or an unclean leader election may have
-    /// discarded committed records. The partition may no longer have these records.
+    /// Committed records may have been removed from the log. Either there is evidence that the removed records were
+    /// committed, or an unclean leader election may have discarded committed records. The partition may no longer have
+    /// these records.
     case committed
     /// The node cannot prove that the records were uncommitted. This is normal after a leader crashes while it has
     /// unacknowledged writes.

@@ -110,10 +110,10 @@ public final class SegmentRewriteJob: Sendable {
             do throws(LogError) {
                 if case .ready(let group, _) = try outcome.get() {
                     state.isSwapPrepared = true
-                    // Before the new segment replaces the old segments, the manifest file must stop listing them as
-                    // synced. A new segment that only fills in missing records is the exception, because it changes no
-                    // synced bytes. The manifest then stays unchanged, so that a startup after a crash still detects
-                    // the missing records.
+                    // The log's manifest file lists the old segments as synced, and must stop doing so before the new
+                    // segment replaces them. The exception is a new segment that only fills in missing records, because
+                    // it changes no synced bytes. The manifest file then stays unchanged, so that a startup after a
+                    // crash still detects the missing records.
                     if group.producers == nil { try manifest.beginSwap(of: group.offsets) }
                     try group.prepareSwap(on: fileSystem)
                 }

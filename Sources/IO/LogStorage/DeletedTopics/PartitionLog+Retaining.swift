@@ -14,15 +14,17 @@ extension PartitionLog {
     ) throws(LogError) -> (path: String, state: DeletedLogState)? {
         guard isOnDisk else { return nil }
         var state = DeletedLogState(of: self, highWatermark: highWatermark)
-        // If a crash has interrupted an earlier undeletion, the log was opened without its checkpointed offsets, and
-        // its current offsets may be too low. Keep any higher offsets that the earlier deletion has recorded.
+        // The topic may have been deleted and undeleted before. If a crash interrupted that undeletion, the log was
+        // opened without its checkpointed offsets, and its current offsets may be too low. Keep any higher offsets that
+        // the earlier deletion has stored.
         if let earlier = local.manifest.head.retained, earlier.logEndOffset == state.logEndOffset {
             state.logStartOffset = max(state.logStartOffset, earlier.logStartOffset)
             state.cleanedUpTo = max(state.cleanedUpTo, earlier.cleanedUpTo)
             state.highWatermark = max(state.highWatermark, earlier.highWatermark)
         }
-        // The rename must succeed even on a full disk, so that a new topic can use the name. Storing the offsets is
-        // therefore optional. Without the stored offsets, an undeletion verifies the whole log.
+        // The rename must succeed even on a full disk, so that a new topic can reuse the name. A failure to store the
+        // log's offsets in the manifest file is therefore tolerated. Without the stored offsets, an undeletion verifies
+        // the whole log.
         local.manifest.edit { [state] in $0.retained = state }
         try local.storeManifestIfPossible(by: .nextCheckpoint)
         return try renameForDeletion(deletedTopic.uuid).map { (path: $0, state: state) }
@@ -55,8 +57,9 @@ extension PartitionLog {
             try DeletedLogState.read(in: path, on: fileSystem)
         }
         guard state == nil else { return (id, name, state) }
-        // The manifest file lacks the offsets from the topic's deletion, for example after a power failure. Still treat
-        // the log as retained if its `partition.metadata` has the topic ID that is in the directory's name.
+        // The offsets that were stored at the topic's deletion are missing from the manifest file, for example after a
+        // power failure. Keep the log for an undeletion anyway if its `partition.metadata` file has the same topic ID
+        // as the directory's name.
         do throws(LogError) {
             return try PartitionMetadataFile(in: path, on: fileSystem).read() == id
                 ? (id, name, nil) : nil

@@ -42,8 +42,8 @@ struct ClosedLogs {
         }
         if let obstacle = HandOverObstacle(log) { obstacles.append(obstacle) }
         if handOver.acceptsLoss, !log.health.damagedRanges.isEmpty {
-            // Reopen the log and accept the loss of its damaged offset ranges. The corrupt batches must not remain,
-            // because Kafka would truncate the log at the first corrupt batch.
+            // The operator accepts the loss, so reopen the log and discard its corrupt record batches. Otherwise Kafka
+            // would truncate the log at the first corrupt batch.
             try log.close()
             try directory.forgetRegistration()
             history.wasCleanShutdown = false

@@ -12,7 +12,8 @@ public enum HandOverObstacle: Hashable, Sendable, CustomStringConvertible {
     case missingLog(TopicPartition)
     /// A synced log has lost its `partition.metadata` file. Kafka would treat the log as a stray log.
     case missingTopicID(TopicPartition)
-    /// The broker did not have the log open, and therefore has not made the log's files ready for Kafka.
+    /// The broker did not have this log open, so the broker's shutdown has not made the log's files ready for Apache
+    /// Kafka.
     case unfinishedLog(TopicPartition)
     /// A future log exists, but no readable directory has the partition's current log. Kafka could promote an
     /// incomplete future log.
@@ -23,7 +24,8 @@ public enum HandOverObstacle: Hashable, Sendable, CustomStringConvertible {
     /// The maximum number of obstacles that `summary` names.
     private static let namedMax = 10
 
-    /// Creates the obstacle for a log that has a known loss or known damage. Returns nil for any other log.
+    /// Creates the obstacle for a log that may lack acknowledged records or has corrupt records. Returns nil for a
+    /// healthy log.
     public init?(_ log: PartitionLog) {
         let health = log.health
         guard health.isIncomplete || !health.damagedRanges.isEmpty else { return nil }
@@ -42,7 +44,7 @@ public enum HandOverObstacle: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// Returns a description of the first obstacles, and the number of the other obstacles.
+    /// Returns a text that describes the first `namedMax` obstacles and counts the remaining obstacles.
     public static func summary(of obstacles: [HandOverObstacle]) -> String {
         let others = obstacles.count > namedMax ? ["and \(obstacles.count - namedMax) more"] : []
         return (obstacles.prefix(namedMax).map(\.description) + others).joined(separator: "; ")

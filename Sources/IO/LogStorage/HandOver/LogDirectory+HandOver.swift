@@ -3,14 +3,16 @@ internal import Ports
 
 /// The last step of the hand-over to Apache Kafka, which a clean shutdown and the offline commands share.
 extension LogDirectory {
-    /// Removes the `KafkaGuard`, so that Apache Kafka can start on the directory. If the directory is not ready for
-    /// Kafka, this method keeps the guard and returns the reasons. Blocks on disk I/O.
+    /// Removes the `KafkaGuard` subdirectory, so that Apache Kafka can start on the log directory. If the log directory
+    /// is not ready for Kafka, this method keeps the guard and returns the reasons. Blocks on disk I/O.
     ///
     /// The caller must have closed the logs, written the checkpoint files and emptied the journal.
     ///
     /// - Parameters:
-    ///   - closedLogs: The logs that the caller has closed, including the future logs of suspended moves.
-    ///   - known: The obstacles that the caller has found in these logs.
+    ///   - closedLogs: The logs that the caller has closed. The set includes the future logs of suspended moves between
+    ///     log directories.
+    ///   - known: The problems in the closed logs that the caller has already found, and that must keep Kafka from
+    ///     starting.
     ///   - directories: The paths of the node's readable log directories.
     public func removeGuard(
         afterClosing closedLogs: Set<TopicPartition>, unless known: [HandOverObstacle],
@@ -19,7 +21,8 @@ extension LogDirectory {
         var obstacles = known
         for (name, logPath) in try Self.logs(in: path, on: fileSystem) {
             if logPath == path(of: name) {
-                // A log in an unsupported message format is no obstacle, because Martlet never changes such a log.
+                // A log that the caller has not closed blocks the hand-over to Kafka. The exception is a log in an old,
+                // unsupported message format, because Martlet never changes such a log.
                 guard !closedLogs.contains(name),
                     try !ReadOnlyLog(in: logPath, on: fileSystem).usesLegacyFormat()
                 else { continue }
@@ -33,7 +36,7 @@ extension LogDirectory {
             }
         }
         guard obstacles.isEmpty else { return obstacles }
-        // The removal of a log must be durable before the guard is removed, because Kafka can start from then on.
+        // Make the removal of any future log durable first, because Kafka can start as soon as the guard is removed.
         try syncing { () throws(FileError) in try fileSystem.syncDirectory(path) }
         try kafkaGuard.remove()
         return []

@@ -3,11 +3,11 @@ public import Ports
 internal import Records
 
 extension OfflineHandOver {
-    /// Replaces the leader epoch checkpoint of the closed log in `directory` if that file contradicts the batches.
-    /// Returns true if the file has changed. Blocks on disk I/O.
+    /// Rewrites the leader epoch checkpoint of the closed metadata log in `directory` if the checkpoint contradicts the
+    /// epochs in the log's record batches. Returns true if the file has changed. Blocks on disk I/O.
     ///
-    /// A node syncs the checkpoint of its metadata log late, so a power loss can leave an outdated file, which Apache
-    /// Kafka would trust. This method changes no segment, because only Raft may truncate the metadata log.
+    /// A node does not sync this checkpoint immediately, so a power loss can leave an outdated file, which Apache Kafka
+    /// would trust. This method changes no segment, because only Raft may truncate the metadata log.
     public static func repairEpochCheckpoint(in directory: String, on fileSystem: any FileSystem)
         throws(LogError) -> Bool
     {
@@ -16,8 +16,8 @@ extension OfflineHandOver {
         do throws(LogError) {
             stored = LeaderEpochCache(try file.read() ?? [])
         } catch .corruptFile {
-            // Treat a corrupt checkpoint file like a missing file. `stored` stays empty, so any batch in the log causes
-            // the file to be rewritten.
+            // Treat a corrupt checkpoint file like a missing file. `stored` stays empty, so the code below rewrites the
+            // file if the log has any record batch.
         } catch {
             throw error
         }

@@ -2,20 +2,26 @@ public import Model
 internal import Ports
 public import Replication
 
-/// The procedure that makes the log directories of a stopped node ready for Apache Kafka (decision 0508). It recovers
-/// the logs as a startup does, and closes them as a clean shutdown does. All methods block on disk I/O.
+/// The procedure that makes the log directories of a stopped node ready for Apache Kafka (decision 0508). The procedure
+/// recovers the logs as a startup does, and closes them as a clean shutdown does. All methods block on disk I/O.
 ///
-///     create the guards ─▶ replay the journals ─▶ complete interrupted swaps ─▶ recover and close the logs
-///         ─▶ write the checkpoints ─▶ empty the journal ─▶ remove the guard
+/// The procedure has these steps:
 ///
-/// A failure affects only its own directory, and the procedure can be repeated after a crash at any step. It changes
-/// nothing in a directory that is already ready. It never writes the clean shutdown marker, so that the controller
-/// still learns of a crash.
+/// - Create a `KafkaGuard` in each log directory, which keeps Kafka from starting.
+/// - Replay the write-ahead journals.
+/// - Complete the interrupted replacements of current logs by future logs.
+/// - Recover and close the logs.
+/// - Write the checkpoint files, empty the journal, and remove the guard.
+///
+/// A failure affects only the log directory in which it occurs. The procedure can be repeated after a crash at any
+/// step, and changes nothing in a directory that is already ready. The procedure never writes the clean shutdown
+/// marker, so that the controller can still detect an earlier crash of the node.
 public struct OfflineHandOver {
     /// The result for one log directory.
     public enum Outcome: Sendable {
         case alreadyReady
-        /// The directory is now ready. `accepted` lists the losses that `acceptsLoss` has permitted.
+        /// The directory is now ready for Apache Kafka. `accepted` lists the losses of records that the operator has
+        /// accepted with `acceptsLoss`.
         case ready(restoredLogCount: Int, accepted: [HandOverObstacle])
         /// The directory is not ready for Apache Kafka, so it keeps the `KafkaGuard` that prevents Kafka from starting.
         /// The journal and the checkpoint files are kept, so that a Martlet broker can repair the logs.
@@ -25,11 +31,11 @@ public struct OfflineHandOver {
 
     /// True if an operator accepts that Kafka starts without the records that a directory has lost.
     public var acceptsLoss = false
-    /// True if the node uses tiered storage, so that a log may have remote segments that its manifest file does not
-    /// record.
+    /// True if the node uses tiered storage. A log may then have remote segments that the log's local manifest file
+    /// does not list.
     public var adoptsRemoteSegments = false
-    /// Receives each decision of the `RemovalPolicy` on whether records may be removed, and whether a copy must be
-    /// kept.
+    /// A function that receives each ruling of the `RemovalPolicy`. A ruling states whether recovery may remove certain
+    /// records from a log, and whether a copy of these records must be kept.
     public var reportRemoval: (DecidedRemoval) -> Void = { _ in }
 
     private let directories: [(directory: LogDirectory, id: DirectoryID)]
@@ -40,7 +46,7 @@ public struct OfflineHandOver {
     /// The contents of each directory that has not failed, by path.
     private(set) var contents: [String: LogDirectory.Contents] = [:]
     private(set) var journals: [String: JournalRecovery] = [:]
-    /// The directories whose journal has lost no entry.
+    /// The log directories whose write-ahead journal was replayed completely, without any lost entry.
     private(set) var replayedJournals: Set<DirectoryID> = []
 
     /// - Parameters:
@@ -78,7 +84,8 @@ public struct OfflineHandOver {
         return outcomes
     }
 
-    /// Runs `step` for each directory that has no result yet. An error becomes the result of its directory.
+    /// Runs `step` for each log directory that has no outcome yet. If `step` throws for a directory, the outcome of
+    /// that directory is `failed`, and later steps skip the directory.
     private mutating func forEachPendingDirectory(
         _ step: (inout OfflineHandOver, LogDirectory, DirectoryID) throws(LogError) -> Void
     ) {
@@ -130,8 +137,9 @@ public struct OfflineHandOver {
         }
     }
 
-    /// Finds the old logs that a rebuilt log has replaced, and that an interrupted process has left behind. Moves these
-    /// logs into the set-aside store, which keeps removed records for an operator.
+    /// Finds the `-delete` logs that were replaced by a log that was rebuilt from the leader. Such a log remains if the
+    /// process stops during the replacement. This method moves these logs into the set-aside store, which keeps removed
+    /// records for an operator.
     private func setAsideRebuiltLogs(in directory: LogDirectory) throws(LogError) {
         let evidence = SwapEvidence(in: contents.values)
         let store = SetAsideStore(in: directory.path, on: directory.fileSystem)
@@ -213,8 +221,8 @@ public struct OfflineHandOver {
         }
     }
 
-    /// Moves all stray logs into the set-aside store. Kafka opens stray logs, and a torn file in a stray log would take
-    /// the directory offline.
+    /// Moves all stray logs into the set-aside store, which keeps removed records for an operator. Apache Kafka opens
+    /// stray logs, so a partly written file in a stray log would make Kafka take the log directory offline.
     private func setAsideStrayLogs(in directory: LogDirectory) throws(LogError) {
         let store = SetAsideStore(in: directory.path, on: directory.fileSystem)
         _ = try onDisk { () throws(FileError) in
@@ -222,8 +230,8 @@ public struct OfflineHandOver {
         }
     }
 
-    /// Removes the deleted logs that are not retained for an undeletion, as a startup does. Kafka would otherwise open
-    /// these logs at its startup.
+    /// Removes the files of the `-delete` logs, as a broker's startup does, except for the logs that are kept so that
+    /// their topic can be undeleted. Apache Kafka would otherwise open the `-delete` logs at its startup.
     private func removeDeletedLogs(_ paths: [String], on fileSystem: any FileSystem)
         throws(LogError)
     {

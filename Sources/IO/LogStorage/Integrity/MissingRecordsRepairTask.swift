@@ -4,12 +4,12 @@ internal import Ports
 internal import ProducerState
 internal import Records
 
-/// The state machine that writes a new segment to replace missing records, from another replica's batches
+/// The state machine that replaces missing records by writing another replica's batches to a new segment
 /// (docs/design/storage.md). The new segment is added to the log in the same way as a compacted segment, so its
 /// transaction index becomes durable together with its batches.
 ///
-/// The task accepts only a replica that has a record for every offset. The task writes at most `segment.bytes`, and the
-/// log keeps a placeholder segment for the offsets that are still missing.
+/// The task accepts the other replica's batches only if they have a record for every offset. One task writes at most
+/// `segment.bytes`. The log keeps a placeholder segment, which has no files, for the offsets that are still missing.
 struct MissingRecordsRepairTask: SegmentRewriteTask {
     private enum Phase {
         case awaitingBatches

@@ -28,8 +28,9 @@ extension SegmentIntegrityScan {
             let bytes = scanner.position..<scanner.position + header.sizeInBytes
             let spanEpoch = spans.span(at: bytes.lowerBound)?.epoch
             if header.baseOffset != expected {
-                // An offset gap may be valid here, unless the manifest lists these batches as consecutive. If the
-                // manifest does not, correct the base offset only if the following batch leaves no space for a gap.
+                // The base offset differs from the expected offset, because of either corruption or a valid offset gap.
+                // Correct the base offset only if a gap is impossible: the manifest lists these batches as consecutive,
+                // or the base offset of the following batch leaves no space for a gap.
                 let following = try search.header(at: bytes.upperBound)?.baseOffset ?? nextOffset
                 if spanEpoch != nil || following - expected == Int64(header.lastOffsetDelta) + 1 {
                     return Patch(

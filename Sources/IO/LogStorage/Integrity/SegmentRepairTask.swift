@@ -175,8 +175,8 @@ struct SegmentRepairTask: SegmentRewriteTask {
         let start = scanner.position
         var scanner = scanner
         var lost = suspect.map { [CorruptBatchIdentity($0)] } ?? []
-        // The base offset of the next batch. It is known as long as the batches are consecutive and pass their CRC
-        // check, because the CRC covers the number of offsets in a batch.
+        // The expected base offset of the next batch. This offset is known as long as the preceding batches have no
+        // offset gaps and pass their CRC check, because the CRC covers the number of offsets in a batch.
         var nextOffset: Offset? = suspect?.nextOffset ?? expected
         while lost.count <= Self.maxCorruptBatches, let corruptHeader = try scanner.header() {
             let batch = try scanner.batch(corruptHeader)
@@ -223,8 +223,8 @@ struct SegmentRepairTask: SegmentRewriteTask {
             self.held = nil
             return nil
         }
-        // If the manifest records consecutive offsets here, a base offset above the expected offset is corrupt even if
-        // the batch overlaps no other batch.
+        // If the manifest lists the batches at this file position as having no offset gaps, a base offset above the
+        // expected offset is corrupt, even if the batch overlaps no other batch.
         let isRaised =
             source.spans.span(at: scanner.position)?.epoch != nil
             && header.baseOffset > held?.nextOffset ?? expected
@@ -321,9 +321,9 @@ struct SegmentRepairTask: SegmentRewriteTask {
     }
 
     private mutating func finish() throws(LogError) -> SegmentRewriteJob.Progress {
-        // A compacted segment has valid offset gaps, so the order of the base offsets does not reveal every corrupt
-        // value. Compare the digest of the written batches with the manifest's digest, so that the repair does not
-        // record corrupt offsets as valid.
+        // A compacted segment has valid offset gaps, so a corrupt base offset can go unnoticed if the offsets still
+        // ascend. Compare the digest of the written batches with the digest in the manifest, so that the repaired
+        // segment does not keep a corrupt base offset.
         let claimed = source.spans.all.reduce(UInt64(0)) { sum, span in
             if case .sparse(let digest) = span.kind { sum &+ digest } else { sum }
         }

@@ -16,13 +16,14 @@ public struct JournalRecovery: Sendable {
     /// The logs that have lost their manifest file, and to which the replay has appended journal entries.
     private var continuedLogs: [(partition: TopicPartition, log: LastSegmentReplay)] = []
 
-    /// Replays the journal of `directory`.
+    /// Replays the journal of the log directory `directory`.
     ///
     /// - Parameters:
     ///   - directories: All usable log directories of the node.
-    ///   - hadGuard: True if the directory had a `KafkaGuard` before this process started.
+    ///   - hadGuard: True if, before this process started, the directory had a `KafkaGuard`, which prevents Apache
+    ///     Kafka from starting on that directory.
     ///   - isDryRun: If true, no file is changed.
-    ///   - windowBytes: The number of bytes of entries that the replay may hold in memory.
+    ///   - windowBytes: The total size in bytes of the journal entries that the replay may hold in memory.
     public init(
         of directory: String, among directories: [String], hadGuard: Bool = false,
         isDryRun: Bool = false, windowBytes: Int = JournalReplay.defaultWindowBytes,
@@ -56,9 +57,9 @@ public struct JournalRecovery: Sendable {
                 continue
             }
             if log.cause == .noManifest {
-                // A log syncs its topic ID before it writes its first journal entry. A log directory without a topic ID
-                // therefore belongs to a newer log than these entries, unless the checkpoint files show that the
-                // partition had records.
+                // A log syncs its topic ID before it writes its first journal entry. If the partition's directory has
+                // no topic ID, the directory therefore belongs to a newer log, and these journal entries are obsolete.
+                // The exception is a partition that had records according to the checkpoint files.
                 guard recoveryPoints[name] ?? .zero < end,
                     try topicID(ofLogAt: path).map({ $0 == log.source.topicID }) ?? isCheckpointed,
                     try !ReadOnlyLog(in: path, on: fileSystem).reaches(end)
@@ -69,9 +70,10 @@ public struct JournalRecovery: Sendable {
         }
     }
 
-    /// Replays journal entries into each log that has lost its manifest file but has the entries' topic ID. Only the
-    /// entries since the log's last truncation are appended. This is safe because a `KafkaGuard` has kept Apache Kafka
-    /// from starting on this log directory, so Kafka has neither removed the manifest nor truncated the log.
+    /// Replays journal entries into each log that has lost its manifest file but has the same topic ID as the entries.
+    /// Only the entries that were written since the log's last truncation are appended. The replay is safe because
+    /// Apache Kafka cannot have removed the manifest or truncated the log: a `KafkaGuard` has prevented Kafka from
+    /// starting on this log directory.
     private mutating func continueLogsWithoutManifest() throws(LogError) {
         var logs: [JournalEntry.Source: LastSegmentReplay] = [:]
         for log in replay.unmatchedLogs where log.cause == .noManifest {
@@ -114,11 +116,11 @@ public struct JournalRecovery: Sendable {
         }
     }
 
-    /// True if the journal exists and is undamaged. Otherwise, each log that has used this journal, according to its
-    /// manifest file, may lack acknowledged records.
+    /// True if the journal exists and is undamaged. If the value is false, a log may lack acknowledged records if its
+    /// manifest file shows that the log has used this journal.
     public var isReplayed: Bool { !replay.isMissing && !replay.isDamaged }
 
-    /// The partitions whose segments lacked batches that the journal has.
+    /// The partitions whose segment files lacked batches that the replay has restored from the journal.
     public var restoredLogs: [TopicPartition] {
         replay.restoredLogs + continuedLogs.map(\.partition)
     }

@@ -31,7 +31,8 @@ struct LastSegmentReplay {
         segmentPath = PathName.join(directory, last.description)
     }
 
-    /// Compares the next entry with the segment, and appends the bytes that the segment lacks. Blocks on disk I/O.
+    /// Compares the batches of the next journal entry with the segment file, and appends the bytes that the file lacks.
+    /// Blocks on disk I/O.
     mutating func add(_ entry: JournalEntry) throws(LogError) {
         guard !hasStopped, entry.segment == segment else { return }
         let (path, fileSystem, position) = (segmentPath, fileSystem, Int64(entry.position))

@@ -55,8 +55,8 @@ extension LogLoader {
     func rewriteUnprovenFiles(_ examined: [Examined], recoveryPoint: Offset) throws(LogError) {
         guard !history.wasCleanShutdown else { return }
         local.manifest.requireRewriteOfHead()
-        // A log without a recovery point may never have synced its `partition.metadata` file. The log's first flush
-        // syncs that file by its path.
+        // A log without a recovery point may never have synced its `partition.metadata` file, so rewrite that file. The
+        // file need not stay open, because the log's first flush syncs the file by its path.
         if recoveryPoint == .zero { try rewrite(PartitionMetadataFile.name) }
         var names: [String] = []
         let end = examined.last?.scan.end.offset ?? .zero
@@ -66,8 +66,8 @@ extension LogLoader {
         }
         for item in examined where item.scannedFrom != nil {
             let base = item.task.baseOffset
-            // The snapshot at a segment's start has the only copy of the producer state once the earlier segments are
-            // deleted.
+            // Rewrite the producer snapshot at the segment's base offset. Once the earlier segments are deleted, that
+            // snapshot is the only source of their producer state.
             if base >= recoveryPoint, log.snapshots.contains(base) {
                 names.append(SegmentFileName(base, .producerSnapshot).description)
             }

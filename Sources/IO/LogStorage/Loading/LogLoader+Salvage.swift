@@ -21,7 +21,7 @@ extension LogLoader {
 
     // MARK: Cutting the log
 
-    /// Ends the log at `point`, which is in the active segment, and removes the `later` segments.
+    /// Truncates the log at `point`, which is in the active segment, and removes the `later` segments.
     ///
     /// - Parameter committedEnd: The offset below which the removed records are known to have been committed.
     func cutLog(
@@ -45,16 +45,17 @@ extension LogLoader {
         let offsets = end.flatMap { $0 > point.offset ? point.offset..<$0 : nil }
         let reason: RemovalReason = isLoss ? .corruption : .tornWrite(hasValidBatches: end != nil)
         if !removed.isEmpty || !moved.isEmpty, decideRemoval(of: offsets, reason) {
-            // The removed bytes are saved in a file that is named after their first offset, which may be corrupt. Cap
-            // that offset, so that the name cannot collide with a later segment that moves into the same set-aside
-            // directory.
+            // The removed bytes are saved for an operator, in a file that is named after their first offset. The later
+            // segments are moved into the same directory. Cap the first offset, which may be corrupt, so that the file
+            // cannot get the same name as one of these segments.
             let first = max(
                 point.segment,
                 min(point.offset, moved.first.map { $0.baseOffset - 1 } ?? point.offset))
             let tail = log.tail(
                 first..<max(first, end ?? first), copying: removed, of: segment, moving: moved)
-            // With `DamagePolicy.keep`, the removed records do not count as lost yet. This replica fetches them again
-            // from another replica, or reports their loss if it becomes the leader before that fetch.
+            // With `DamagePolicy.keep`, the removed records do not count as lost yet, because this replica can fetch
+            // them again from the leader. If this replica becomes the leader before that fetch, it reports the loss
+            // then.
             let wasCommitted = policy != .keep && (isLoss || point.offset < committedEnd)
             let destination = try setAside(tail, wasCommitted ? .committed : .possiblyCommitted)
             for segment in moved.reversed() { try log.moveLogFile(of: segment, to: destination) }
@@ -86,8 +87,8 @@ extension LogLoader {
     // MARK: Logs without another replica
 
     /// Corrects the corrupt batch headers whose original bytes can be derived from the manifest or from the neighboring
-    /// batches. If an operator has accepted data loss, this method also corrects flipped bits. Returns true if a file
-    /// has changed.
+    /// batches. If an operator has accepted data loss, this method also corrects flipped bits that were located only by
+    /// means of the batch's CRC. Returns true if a file has changed.
     func correctHeaders(_ examined: [Examined]) throws(LogError) -> Bool {
         guard mayCorrect, policy == .keepAll else { return false }
         for item in examined where !item.corrections.isEmpty {
@@ -135,14 +136,16 @@ extension LogLoader {
         return !replacements.isEmpty
     }
 
-    /// Returns the batches that take the place of `damage`, or nil if only an operator may accept this loss.
+    /// Returns the empty batches and abort markers that replace the corrupt range `damage`. Returns nil if the range
+    /// may be replaced only after an operator has accepted the data loss.
     private func substitutes(for damage: SegmentDamage, in segment: Segment) throws(LogError)
         -> [RecordBatchView]?
     {
         let search = try Self.search(in: segment)
         let producers = try log.producerState(before: damage, now: now)
         let header = try search.header(at: damage.start.position)
-        // The corrupt bytes may hide an abort marker, without which aborted records could be read as committed.
+        // Unless the corrupt bytes are a single data batch, they may contain the abort marker of any open transaction.
+        // If that marker were lost, consumers could read aborted records as committed.
         let isDataBatch = header?.sizeInBytes == damage.bytes.count && header?.isControl == false
         let undecided = isDataBatch ? [] : Array(producers.open)
         if salvage?.acceptsLoss != true {
@@ -155,7 +158,8 @@ extension LogLoader {
             timestamp: max(segment.maxTimestamp, Timestamp(0)))
     }
 
-    /// Atomically replaces the segment file with a copy in which other batches take the place of the damage.
+    /// Atomically replaces the segment file with a copy in which each corrupt range in `parts` is replaced by the given
+    /// batches.
     private func replace(
         _ parts: [(damage: SegmentDamage, batches: [SharedBytes])], in segment: Segment
     ) throws(LogError) {
@@ -205,12 +209,13 @@ extension LogLoader {
         }
     }
 
-    /// Durably creates an entry in the set-aside store for the records that recovery removes (`tail`). Returns the
-    /// directory for the entry's segment files.
+    /// Durably creates an entry for the records that recovery removes (`tail`) in the set-aside store, which keeps
+    /// removed data for an operator. Returns the directory for the entry's segment files.
     @discardableResult
     private func setAside(_ tail: LogTail?, _ impact: SetAsideImpact) throws(LogError) -> String? {
         guard let tail, let salvage else { return nil }
-        // Logs are recovered in parallel and share one timestamp, so the ID includes a hash of the partition's name.
+        // The entry's ID must be unique, although logs are recovered in parallel and with the same timestamp. The ID
+        // therefore includes a hash of the partition's name.
         let name = SharedBytes(utf8: log.partition.description)
         var entry = SetAsideEntry(
             .corruption, of: log.partition, topicID: log.topicID, offsets: tail.offsets, at: now,

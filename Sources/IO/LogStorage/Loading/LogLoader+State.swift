@@ -9,7 +9,7 @@ extension LogLoader {
     func restoreState(
         _ examined: [Examined], _ evidence: RecoveryEvidence, recoveryPoint: Offset
     ) throws(LogError) {
-        // The tail is the unbroken series of segments at the end of the log whose batches the loader has scanned.
+        // `tail` has the consecutive segments at the end of the log whose batches the loader has scanned.
         let tail = examined.reversed().prefix { $0.scannedFrom != nil }
         let tailStart = min(tail.last?.scannedFrom ?? log.logEndOffset, log.logEndOffset)
         let checkpointed = try restoreEpochs(
@@ -31,8 +31,9 @@ extension LogLoader {
             return try log.truncateFully(andStartAt: log.logStartOffset, now: now)
         }
         try restoreOffsets(evidence, recoveryPoint: recoveryPoint)
-        // A log that Apache Kafka wrote last has no manifest file. Trust the transaction indexes of such a log, so that
-        // startup need not read the whole log. Otherwise verify the indexes that the manifest does not cover.
+        // If Apache Kafka was the last writer of a log, the log has no manifest file. Trust the transaction indexes of
+        // such a log, so that startup need not read the whole log. If the log has a manifest or has lost its manifest,
+        // verify each transaction index for which the manifest has no digest.
         let verifiesUnclaimedIndexes =
             evidence.manifest != nil || log.recoveryReport.manifestDamage != nil
         try restoreProducers(
@@ -58,9 +59,9 @@ extension LogLoader {
         }
     }
 
-    /// Loads the leader epoch checkpoint, and returns the contents of that file. The epochs from `tailStart` on are
-    /// rebuilt from the segments. All epochs are rebuilt if the file is missing or corrupt, or if it contradicts the
-    /// manifest or the batches.
+    /// Restores the log's leader epochs from the leader epoch checkpoint file, and returns the epochs that the file
+    /// contained. The epochs from the offset `tailStart` on are rebuilt from the segments. All epochs are rebuilt if
+    /// the file is missing or corrupt, or if the file contradicts the manifest or the batches.
     private func restoreEpochs(from tailStart: Offset?, recoveryPoint: Offset) throws(LogError)
         -> LeaderEpochCache
     {
@@ -90,10 +91,12 @@ extension LogLoader {
         return before
     }
 
-    /// Returns true if the checkpoint's `epochs` contradict the log below `limit`.
+    /// Returns true if `epochs`, which come from the leader epoch checkpoint file, contradict the log below `limit`.
     ///
-    /// The manifest has no epochs for compacted or adopted segments. A checkpoint without a checksum is therefore also
-    /// compared with the batches on both sides of each epoch's start, and with the last batches below `limit`.
+    /// This method compares the epochs with the manifest. The manifest has no epochs for compacted segments, or for
+    /// segments that recovery accepted without a manifest. If the log has such segments and the checkpoint file has no
+    /// checksum, this method also compares the epochs with batch headers: the headers on both sides of each epoch's
+    /// start offset, and the last headers below `limit`.
     private func isContradicted(_ epochs: LeaderEpochCache, below limit: Offset) throws(LogError)
         -> Bool
     {
@@ -110,7 +113,8 @@ extension LogLoader {
                     try segment.headers(around: boundary)
                 }
             }
-            // If the batches' own epochs decrease, a batch header is corrupt. The scrubber reports that batch.
+            // If the leader epochs in the batch headers decrease, a batch header is corrupt, so these headers cannot
+            // disprove the checkpoint file. The background log scrubber reports the corrupt batch later.
             let batchEpochs = headers.map(\.partitionLeaderEpoch)
             if batchEpochs == batchEpochs.sorted(),
                 headers.contains(where: { $0.baseOffset < limit && !matchesEpochCache($0, epochs) })
@@ -203,9 +207,10 @@ extension LogLoader {
         guard log.configuration.tracksProducers else { return }
         let findings = Dictionary(
             uniqueKeysWithValues: examined.map { ($0.segment.baseOffset, $0) })
-        // The replay of the producer state starts after the last records that are missing or may be missing. The
-        // recovery scan has removed the transaction index entries of all batches that it read, but the replay restores
-        // only the entries from `replayStart` on. Rebuild the indexes of the earlier scanned segments separately.
+        // The replay that rebuilds the producer state starts at `replayStart`, after the last offset range whose
+        // records are missing or may be missing. The recovery scan has removed the transaction index entries of all
+        // batches that it read, but the replay restores only the entries from `replayStart` on. Therefore, separately
+        // rebuild the transaction indexes of the segments whose scan began below `replayStart`.
         let replayStart = max(
             tailStart, local.segments.last(where: \.isMissing)?.nextOffset ?? .zero,
             log.unconfirmedGaps.last?.upperBound ?? .zero)
@@ -259,8 +264,9 @@ extension LogLoader {
                 local.spansChanged()
             }
         }
-        // `lastSyncedSegment` may name a segment that had no file yet and no longer exists. Lower the value, because a
-        // journal replay would otherwise ignore the entries of the active segment.
+        // The manifest's `lastSyncedSegment` may refer to a segment whose file was never created, and which is
+        // therefore gone after the restart. Lower the value to the active segment, because a journal replay would
+        // otherwise ignore the journal entries of the active segment.
         let isAhead = local.manifest.head.lastSyncedSegment > log.active.baseOffset
         if isAhead { local.manifest.edit { $0.lastSyncedSegment = log.active.baseOffset } }
         try local.storeManifestIfPossible(by: isAhead ? .nextFlush : .nextCheckpoint)

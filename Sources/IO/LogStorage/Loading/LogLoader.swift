@@ -9,8 +9,9 @@ internal import Records
 ///         ─▶ restore the offsets, the leader epochs and the producer state
 ///
 /// The `RecoveryPlanner` decides which batches the log keeps, and no batch is removed before the planner has returned
-/// its plan. If no other replica can supply a corrupt batch, the loader corrects or replaces the batch itself, and the
-/// log is then loaded again. The `RemovalPolicy` decides which of the removed bytes are set aside.
+/// its plan. If a batch is corrupt and no other replica can supply an intact copy, the loader corrects or replaces the
+/// batch itself, and the log is then loaded again. The `RemovalPolicy` decides which of the removed bytes are saved for
+/// an operator.
 struct LogLoader {
     let log: PartitionLog
     let history: LogCheckpointState
@@ -37,8 +38,9 @@ struct LogLoader {
         var corrections: [(patch: BatchHeaderRepair.Patch, offset: Offset)] = []
     }
 
-    /// Loads the log from the files with these `names`. Returns nil on success. Returns the value for `rescanOffset` if
-    /// the loader has corrected batches or removed segments, so that a new `PartitionLog` must be loaded.
+    /// Loads the log from the files with these `names`, and returns nil on success. If the loader has corrected batches
+    /// or removed segments, this method returns an offset instead. The caller must then load a new `PartitionLog`, with
+    /// that offset as `rescanOffset`.
     func load(_ names: [String]) throws(LogError) -> Offset? {
         let contents = try local.manifest.load(
             syncingBy: history.wasCleanShutdown ? .nextCheckpoint : .nextFlush)
@@ -78,7 +80,8 @@ struct LogLoader {
         return nil
     }
 
-    /// Returns true if a log with the files `names` has had a durable manifest.
+    /// Returns true if the log must have had a durable manifest file in the past. `names` lists the files that the
+    /// log's directory contains now.
     private func hadManifest(_ names: [String]) -> Bool {
         guard history.expectsManifest, names.contains(where: { SegmentFileName($0)?.kind == .log })
         else { return false }
@@ -103,8 +106,8 @@ struct LogLoader {
         evidence.policy = policy
         evidence.wasCleanShutdown = history.wasCleanShutdown
         evidence.recoveryPoint = history.recoveryPoint
-        // The manifest's `generation` counts the log's truncations. After a truncation, the checkpointed log start
-        // offset may be too high, so use only the start offset in the manifest.
+        // The manifest's `generation` counts the log's truncations. If the log was ever truncated, the log start offset
+        // in the checkpoint file may be too high, so use only the start offset in the manifest.
         let isCheckpointValid = head.generation == 0
         evidence.startOffset = max(
             head.startOffset, isCheckpointValid ? history.logStartOffset : .zero)
@@ -166,7 +169,8 @@ struct LogLoader {
         return result
     }
 
-    /// Opens a segment whose batches need not be read. Returns false if its files are inconsistent and need a scan.
+    /// Opens a segment without scanning its batches. Returns false if the segment's files are inconsistent, so that the
+    /// batches must be scanned after all.
     private func openWithoutScan(_ segment: Segment, _ task: SegmentExamination) throws(LogError)
         -> Bool
     {
@@ -254,16 +258,17 @@ struct LogLoader {
         }
     }
 
-    /// Restores two in-memory values once the remaining segments are known: the point up to which the log is synced,
-    /// and the record of lost data.
+    /// Restores two in-memory values after recovery has decided which segments the log keeps: the position up to which
+    /// the log is synced, and the description of any data loss (`log.loss`).
     private func restoreClaims(_ evidence: RecoveryEvidence, _ plan: RecoveryPlan) {
         let (stored, end) = (evidence.manifest, log.active.spans.end)
         log.loss = plan.loss?.merged(with: local.manifest.head.loss) ?? local.manifest.head.loss
-        // Only the logs that a broker loads at startup can have their offset gaps compared with other replicas. All
-        // other logs treat their gaps as valid.
+        // An offset gap can be marked for a later comparison with other replicas only if a broker is loading the log at
+        // startup. If the log is opened for any other purpose, its gaps count as valid.
         let unconfirmed = salvage?.repairsSegments == true ? plan.unconfirmedOffsets : nil
         local.unconfirmedOffsets = local.manifest.head.unconfirmedOffsets ?? unconfirmed
-        // Without a manifest, the records before the first segment may be in tiered storage.
+        // The manifest normally records whether the log uses tiered storage. If the manifest is missing, assume that
+        // the records before the first local segment may be in tiered storage.
         let mayBeTiered =
             log.configuration.adoptsRemoteSegments
             && evidence.startOffset < local.segments[0].baseOffset

@@ -103,8 +103,9 @@ struct LogScanner {
         guard try assessEpoch(of: header) == .plausible else { return false }
         guard header.baseOffset > point.offset else { return true }
         guard claim != nil || header.nextOffset <= task.gapEnd else { return false }
-        // If corruption has raised a base offset, the batch seems to follow a valid offset gap, but its offsets overlap
-        // the next batch. If the two batches would overlap even without the gap, the next batch is the corrupt batch.
+        // If corruption has increased a batch's base offset, the batch seems to follow a valid offset gap, but its
+        // offsets overlap the next batch. Reject the batch in that case. However, if the two batches would overlap even
+        // without the gap, the next batch is corrupt, and this batch is accepted.
         let following = try search.validHeader(at: point.position + header.sizeInBytes)
         let overlapped = consecutiveEnd(of: header)..<header.nextOffset
         return !overlapped.contains(following?.baseOffset ?? header.nextOffset)
@@ -156,7 +157,8 @@ struct LogScanner {
     // MARK: Invalid batches
 
     private enum Fault {
-        /// The segment is corrupt up to this point, whose position and offset are known. The scan continues there.
+        /// The segment is corrupt from the scanner's current position up to the given batch boundary, whose byte
+        /// position and offset are known. The scan continues at that boundary.
         case damage(upTo: LogPoint)
         /// The segment's valid batches end here. The value classifies the remaining bytes as a torn write or as
         /// corrupt.
@@ -176,9 +178,9 @@ struct LogScanner {
         return try assessInvalidBytes(claim)
     }
 
-    /// Returns a `Fault` for a corrupt range that ends at `position` and `offset`. Returns nil if that end lies outside
-    /// the segment or beyond `claim`. `claim` is the run of batches that the manifest lists as synced at the current
-    /// position.
+    /// Returns a `Fault` for the corrupt range from the scanner's current position to the byte position `position` and
+    /// the offset `offset`. Returns nil if the range would end outside the segment or beyond `claim`. `claim` is the
+    /// run of batches at the scanner's current position that the manifest lists as synced.
     private func damage(upTo position: Int, _ offset: Offset, _ claim: LocatedSpan?) -> Fault? {
         guard offset > point.offset, isWithinSegment(offset),
             position <= claim?.end.position ?? position,
@@ -195,7 +197,8 @@ struct LogScanner {
         return damage(upTo: claim.end.position, claim.end.offset, claim)
     }
 
-    /// Assesses an invalid batch whose CRC is valid. Only its base offset or its leader epoch can be corrupt.
+    /// Classifies the damage of a batch that passes its CRC check but does not fit its place in the log. Only the
+    /// batch's base offset or its leader epoch can be corrupt, because the CRC does not cover these fields.
     private mutating func assessMisplaced(
         _ header: RecordBatchHeader, _ claim: LocatedSpan?
     ) throws(LogError) -> Fault {
@@ -305,8 +308,9 @@ struct LogScanner {
         return try isZeroed(firstPart)
     }
 
-    /// Returns true if the bytes up to `end` include a whole sector of zeros, or if the invalid batch starts with zeros
-    /// that include its length field and reach the end of a sector.
+    /// Returns true if the bytes from the start of the invalid batch to `end` include a whole disk sector of zeros. The
+    /// first, partial sector counts too if it includes the batch's length field and has only zeros from the batch's
+    /// start on.
     private func hasZeroedSector(upTo end: Int) throws(LogError) -> Bool {
         var part = point.position..<Self.sectorEnd(after: point.position)
         while part.upperBound <= end {

@@ -61,7 +61,8 @@ struct JournalProgress {
     var current = Counts()
     /// The values that `current` had when the last completed flush was requested.
     private(set) var synced = Counts()
-    /// The point up to which the journal has made batches durable since the log's last truncation.
+    /// The position in the log up to which the journal has made the batches durable. The value is nil if the journal
+    /// has made no batch durable since the log's last truncation.
     var durablePoint: LogPoint?
     /// The unsynced files of a log that was closed without a sync.
     var filesAtClose: [any File]?
@@ -134,7 +135,8 @@ struct FlushState {
         waitingForCheckpoint.removeAll { file in request.files.contains { $0 === file } }
     }
 
-    /// Caps the end offsets of the unsynced files and of the last transaction marker after a truncation to `end`.
+    /// Lowers two kinds of offsets to at most `end` after the log was truncated to `end`: the end offset that is stored
+    /// with each unsynced file, and the end offset of the last transaction marker.
     mutating func capEndOffsets(to end: Offset) {
         lastMarkerEnd = min(lastMarkerEnd, end)
         waiting = waiting.map { (min($0.end, end), $0.file) }

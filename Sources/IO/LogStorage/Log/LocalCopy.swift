@@ -31,9 +31,10 @@ public struct LocalCopy: Sendable {
     /// The files that have not been compared completely, in ascending order of their offsets.
     fileprivate var files: ArraySlice<SegmentFile>
 
-    /// Compares the next batch of the remote segment. The caller must pass the batches in ascending order.
+    /// Compares the next batch of the remote segment with the local batches at the same offsets. The caller must pass
+    /// the remote batches in ascending order.
     ///
-    /// - Returns: The first offset at which the local log has other records than `remote`, or nil.
+    /// - Returns: The first offset at which the local records differ from `remote`, or nil if no difference was found.
     public mutating func findDifference(from remote: RecordBatchHeader) throws(LogError) -> Offset?
     {
         while let index = files.indices.first {
@@ -59,7 +60,8 @@ public struct LocalCopy: Sendable {
 }
 
 extension PartitionLog {
-    /// Returns the local batches at `offsets`. The result keeps their files open.
+    /// Returns a reader that compares the local batches at `offsets` with a remote segment. The reader keeps the files
+    /// of the local segments open.
     public func localCopy(of offsets: Range<Offset>) throws(LogError) -> LocalCopy {
         try checkOpen()
         var files: [LocalCopy.SegmentFile] = []

@@ -1,6 +1,7 @@
 public import Model
 
-/// A summary of what was found and repaired while a log was opened. It mainly serves the server log.
+/// A summary of the damage that was found and repaired while a partition log was opened. The summary is mainly used for
+/// messages in the broker's diagnostic log.
 public struct LogRecoveryReport: Hashable, Sendable {
     /// True if log recovery ran.
     public var wasRecovered = false
@@ -19,7 +20,8 @@ public struct LogRecoveryReport: Hashable, Sendable {
     /// A description of the damage in the manifest file, or nil if the file was intact. If a damaged manifest no longer
     /// describes some segments, recovery accepts these segments as they are.
     public var manifestDamage: String?
-    /// The cases that the `RecoveryPlanner` has applied to this log.
+    /// The kinds of decisions that the `RecoveryPlanner` has made for this log, such as accepting segments without a
+    /// manifest.
     public var branches: Set<RecoveryBranch> = []
     /// Corrupt or leftover files that were removed or rebuilt.
     public var repairedFiles: [String] = []

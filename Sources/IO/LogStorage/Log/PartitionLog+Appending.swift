@@ -20,8 +20,9 @@ extension PartitionLog {
         if producers != nil, batch.hasProducerID {
             let producerValidation = try producerValidation(on: batch, origin, mustStartAtZero)
             if case .duplicate(let earlier) = producerValidation {
-                // The original batch may still be only in memory. If `tailBudget` is nil, the caller may acknowledge
-                // the duplicate without waiting for a sync, so write the original batch to the file first.
+                // The earlier batch that this batch duplicates may still be only in memory. If `tailBudget` is nil, the
+                // caller may acknowledge the duplicate without waiting for a sync, so write the in-memory batches to
+                // the segment file first.
                 if tailBudget == nil { try writeTail() }
                 return .duplicate(of: earlier)
             }
@@ -65,7 +66,7 @@ extension PartitionLog {
         if first.baseOffset < logEndOffset { try moveStart(to: first) }
         var (expected, endAfterGap) = (logEndOffset, Offset?.none)
         for header in headers {
-            // Compaction also leaves offset gaps inside a batch.
+            // An offset gap can lie before a batch or inside a batch, because compaction also removes single records.
             if header.baseOffset > expected || header.recordCount <= header.lastOffsetDelta {
                 endAfterGap = header.nextOffset
             }

@@ -6,8 +6,10 @@ internal import ProducerState
 extension PartitionLog {
     /// Returns an integrity scan for the first non-empty segment that starts at or above `offset`. Returns nil unless
     /// that whole segment lies below `bound`, below the checkpointed recovery point and below the durable offset. The
-    /// active segment is therefore scanned only if it has had no recent appends. These limits do not apply to a
-    /// placeholder for missing records, or to a sealed segment with known damage.
+    /// active segment is therefore scanned only if it has had no recent appends.
+    ///
+    /// The three upper limits do not apply to a placeholder segment, which stands for missing records, or to a sealed
+    /// segment with known damage.
     public func scan(from offset: Offset, below bound: Offset) -> SegmentIntegrityScan? {
         let limit = min(bound, minCheckpointedRecoveryPoint, durableOffset)
         let segment = segments.first {
@@ -37,7 +39,8 @@ extension PartitionLog {
     public func containsSegment(_ scan: SegmentIntegrityScan) -> Bool { segment(of: scan) != nil }
 
     /// Records that `scan` has found no corruption in its segment. If the manifest lists batches of that segment as
-    /// unverified, the manifest now gets the description of these batches that the scan has computed.
+    /// unverified, this method replaces the manifest's entries for the segment with the entries that the scan has
+    /// computed.
     public func segmentVerified(_ scan: SegmentIntegrityScan) throws(LogError) {
         guard !isClosed, let segment = segment(of: scan), segment.spans.hasUnverified,
             segment.damage.isEmpty, segment.baseOffset < local.syncedSpan.end.segment
@@ -66,8 +69,9 @@ extension PartitionLog {
         }
     }
 
-    /// Starts to repair a corrupt segment, rolling it first if it is the active segment. No segment is deleted or
-    /// compacted during the repair. Returns nil if the segment is no longer part of the log or another job is running.
+    /// Starts to repair a corrupt segment. If that segment is the active segment, this method first rolls the log. No
+    /// segment is deleted or compacted during the repair. Returns nil if the segment is no longer part of the log, or
+    /// if a compaction or another repair is running.
     ///
     /// - Parameter isCompacted: True if any replica may have compacted the segment. See `SegmentRepairTask`.
 

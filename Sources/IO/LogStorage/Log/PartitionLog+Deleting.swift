@@ -87,8 +87,8 @@ extension PartitionLog {
         guard count > 0 else { return nil }
         precondition(count < segments.count, "the active segment cannot be deleted")
         let pathsToSync = try prepareRemoval(before: segments[count])
-        // Advance the manifest's start offset. After a restart, a tiered log would otherwise assume that the deleted
-        // records are in tiered storage.
+        // Advance the log start offset in the manifest past the deleted segments. Otherwise, after a restart, a log
+        // that uses tiered storage would treat the deleted records as if they still existed in remote segments.
         let start = min(earliestOffset, segments[count].baseOffset)
         local.manifest.edit { $0.startOffset = max($0.startOffset, start) }
         let removed = try local.removeFirstSegments(count)

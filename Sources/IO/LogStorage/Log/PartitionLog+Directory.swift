@@ -23,8 +23,8 @@ extension PartitionLog {
             flushState.isTopicIDUnsynced = true
             flushState.directoryChanges += 1
         }
-        // For the metadata log, sync the manifest file at once. A power failure can lose unsynced writes, and without a
-        // manifest, recovery would treat that loss as corruption.
+        // For the KRaft metadata log, sync the manifest file at once. A power failure can lose unsynced batches. If the
+        // manifest were lost too, recovery would treat the loss of these batches as corruption.
         try local.storeManifest(by: partition == .metadata ? .now : .nextFlush)
         state = .present(hasMetadata: true)
     }
@@ -96,8 +96,8 @@ extension PartitionLog {
             // the only way to free space.
             guard error.isNoSpace else { throw error }
         }
-        // Sync the directory now, because it may have a new segment file. The log's next background flush syncs the
-        // open files, but cannot find the directory after the rename.
+        // Sync the log's directory before it is renamed, because the directory may contain a new segment file. The
+        // log's next background flush can still sync the open files, but cannot find the directory under its old path.
         if flushState.journal.hasUnsyncedCommits,
             flushState.directorySynced < flushState.directoryChanges
         {
@@ -119,9 +119,9 @@ extension PartitionLog {
         }
     }
 
-    /// Closes a deleted or replaced log without syncing it, after its directory was renamed. If a full disk has
-    /// prevented the write of the in-memory batches, the log drops them, so that its open file does not keep disk space
-    /// in use.
+    /// Closes a deleted or replaced log without syncing it, after its directory was renamed. If the log still has
+    /// batches in memory because the disk was too full to write them, the log drops these batches. Otherwise the
+    /// segment file would stay open and keep its disk space in use.
     public func closeWithoutSync() {
         active.discardTail()
         closeKeepingTail()

@@ -2,24 +2,26 @@ public import Model
 internal import Ports
 internal import Records
 
-/// The handling of leader epochs at the end of the log that exceed the epoch in the cluster metadata (decision 0300).
+/// The methods that handle batches at the end of the log whose leader epoch is higher than the partition's leader epoch
+/// in the cluster metadata (decision 0300).
 ///
 /// After a power failure, the manifest may not describe the last batches, so recovery cannot detect that corruption has
-/// raised their leader epoch. An epoch above the epoch in the metadata is either corrupt, or valid because the metadata
-/// was restored to an earlier state. An epoch is always valid if the manifest or the leader epoch checkpoint listed it
+/// increased their leader epoch. However, such a high epoch can also be valid, if the cluster metadata was restored to
+/// an earlier state. An epoch always counts as valid if the manifest or the leader epoch checkpoint listed that epoch
 /// at startup.
 extension PartitionLog {
     /// The maximum number of batches whose epochs are repaired.
     private static let repairedEpochsMax = 64
 
-    /// Repairs the log's last batches if their leader epochs exceed `current` and may be corrupt. These batches get the
-    /// log's latest epoch that does not exceed `current`. Without the repair, a leader would reject every fetch of this
-    /// replica. Returns true if a batch has changed.
+    /// Lowers the leader epochs of the log's last batches if these epochs exceed `current` and may be corrupt. The
+    /// batches get the log's latest epoch that does not exceed `current`. Without this repair, a leader would reject
+    /// every fetch of this replica. Returns true if a batch has changed.
     ///
-    /// The lower epoch could hide a divergence from another replica. If other replicas exist, this method therefore
-    /// marks the batches as unreliable first.
+    /// The lowered epoch could hide that this log has diverged from another replica. If other replicas exist, this
+    /// method therefore first marks the batches as unreliable, so that a follower rebuilds its log from the leader.
     ///
-    /// - Parameter isPermitted: Receives the offsets of the batches before they change, and can prevent the change.
+    /// - Parameter isPermitted: Receives the offsets of the batches before they change. Returns false to prevent the
+    ///   change.
     public func lowerLeaderEpochs(
         above current: LeaderEpoch, isPermitted: (Range<Offset>) -> Bool = { _ in true }
     ) throws(LogError) -> Bool {
@@ -45,8 +47,8 @@ extension PartitionLog {
         return true
     }
 
-    /// Durably removes the manifest's description of the log's last batches, which includes their leader epochs. The
-    /// first of these batches is at `position` in the segment `first`.
+    /// Durably removes the manifest's entries for the log's last batches, because these entries include the batches'
+    /// leader epochs. The first of these batches is at the byte position `position` in the segment `first`.
     private func forgetSpans(from first: Segment, at position: Int, _ offset: Offset)
         throws(LogError)
     {

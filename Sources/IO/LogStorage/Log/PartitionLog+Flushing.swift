@@ -10,7 +10,8 @@ extension PartitionLog {
     /// True if a power failure could restore truncated records. The next flush makes the truncation durable.
     public var isTruncationUnsynced: Bool { flushState.isTruncationUnsynced && isOnDisk }
 
-    /// True if a power failure may remove a transaction marker.
+    /// True if the log may have a transaction marker that is not durable yet, and that a power failure could therefore
+    /// remove.
     public var hasUnsyncedTransactionMarker: Bool { durableOffset < flushState.lastMarkerEnd }
 
     /// Returns the files to sync to make all appends so far durable, or nil if they already are.
@@ -59,8 +60,8 @@ extension PartitionLog {
                 paths: areEpochsSaved ? [] : [try writeEpochs(isDurable: false)]))
     }
 
-    /// True if the log has changes that no checkpoint covers. Otherwise `prepareCheckpoint` only checks the manifest,
-    /// and usually returns nil.
+    /// True if the log has changes that no recovery point checkpoint covers yet. If the value is false,
+    /// `prepareCheckpoint` only checks whether the manifest file needs an update, and usually returns nil.
     public var needsCheckpoint: Bool { isOnDisk && hasUnsaved }
 
     func addingTail(to request: FlushRequest) -> FlushRequest {
@@ -92,7 +93,8 @@ extension PartitionLog {
         if request.hasTopicID { flushState.isTopicIDUnsynced = false }
         if request.isCheckpoint {
             flushState.epochsSaved = max(flushState.epochsSaved, request.epochsChanged)
-            // The recovery point stays below corrupt batches, so that every startup finds them again.
+            // Do not advance the recovery point past a corrupt batch. Every startup then scans that batch and detects
+            // the corruption again.
             let corrupt = health.damagedRanges.first { $0.cause == .corrupt }?.offsets.lowerBound
             recoveryPoint = max(recoveryPoint, min(request.endOffset, corrupt ?? request.endOffset))
         }
@@ -113,8 +115,8 @@ extension PartitionLog {
     }
 
     /// Prepares the deletion of the segments before `next`, and returns the paths that must be synced before that
-    /// deletion. Afterwards, a restart must be able to restore the log's end offset and producer state from the
-    /// remaining files alone. If no records remain, the restart also needs the leader epoch checkpoint.
+    /// deletion. After the deletion, a restart must be able to restore the log's end offset and producer state from the
+    /// remaining files alone. If the deletion leaves no records, the restart also needs the leader epoch checkpoint.
     func prepareRemoval(before next: Segment) throws(LogError) -> [SyncPath] {
         guard !next.isOnDisk else { return [] }
         try createFiles()
@@ -130,7 +132,8 @@ extension PartitionLog {
     /// Syncs the flush request's files and applies the result. Blocks on disk I/O.
     func complete(_ request: FlushRequest?) throws(LogError) {
         guard let request else { return }
-        // Do not report a full disk as a failed sync, because the unwritten batches stay in memory for another attempt.
+        // Write the in-memory batches separately from the sync, so that a full disk is not reported as a failed sync.
+        // After a failed write, the batches stay in memory and can be written later.
         try onDisk { () throws(FileError) in try request.writeTail() }
         try syncing { () throws(FileError) in try request.sync(on: fileSystem) }
         flushCompleted(request)

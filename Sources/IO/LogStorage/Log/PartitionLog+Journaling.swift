@@ -14,11 +14,12 @@ public struct JournalCommit: Sendable {
     let generation: Int
 }
 
-/// The methods that *commit* appends, which means to make them durable, through the log directory's journal (decision
-/// 0346).
+/// The methods that make appends durable by writing them to the log directory's journal, which is a write-ahead log
+/// (decision 0346). In these methods, to *commit* an append means to make it durable on this broker.
 ///
-/// A journaled commit advances the durable offset, but leaves the segment files unwritten or unsynced. The journal may
-/// release the commit's entries once a later flush has written and synced those files.
+/// A commit through the journal advances the log's durable offset, although the batches have not been written to the
+/// segment files or synced there yet. The journal may discard its entries for these batches once a later flush has
+/// written and synced the segment files.
 extension PartitionLog {
     /// True if the log has changes that the journal cannot make durable. A journal replay restores only batches. The
     /// replay needs the log's directory and manifest file to be durable, and it cannot repeat a truncation.
@@ -112,16 +113,17 @@ extension PartitionLog {
     public var hasUnsyncedCommits: Bool { flushState.journal.hasUnsyncedCommits }
 
     /// Returns a flush request that syncs the batches whose only durable copy is in the journal. After that flush, the
-    /// journal may release this log's current entries. The flush works even if the log's directory was renamed.
+    /// journal may discard the entries that it currently has for this log. The flush works even if the log's directory
+    /// was renamed.
     ///
     /// Returns nil if no flush is needed, or if the log was closed without keeping its unsynced files open.
     public func prepareWriteBack() -> FlushRequest? {
         guard hasUnsyncedCommits else { return nil }
         guard isClosed else {
             var request = prepareFlush()
-            // With keyed records, all partitions grow at the same rate and fill their index buffers at the same time.
-            // Sync the index files in this rate-limited flush, because the kernel would otherwise write all of them in
-            // one burst.
+            // If records are spread over the partitions by key, all partitions grow at the same rate and write their
+            // buffered index entries at the same time. Sync the index files in this background flush, which is
+            // rate-limited, because the kernel would otherwise write the index files of all partitions in one burst.
             request?.files += active.writeIndexes(forSync: true)
             return request
         }
@@ -141,9 +143,9 @@ extension PartitionLog {
         flushState.journal.durablePoint = nil
     }
 
-    /// The pending write and sync of the manifest file, which the caller must perform after a flush that had
-    /// `defersManifestWrite` set. The value is nil if the log is closed. Without the sync, the kernel would later write
-    /// the manifests of all logs in one burst.
+    /// The pending write and sync of the manifest file. The caller must perform both after a flush whose request had
+    /// `defersManifestWrite` set. If the caller only wrote the file, the kernel would later write the manifests of all
+    /// logs to disk in one burst. The value is nil if the log is closed.
     public var manifestUpdate: ManifestUpdate? {
         isOnDisk ? ManifestUpdate(manifest: local.manifest, directory: directory) : nil
     }

@@ -12,7 +12,7 @@ extension PartitionLog {
 
     // MARK: Health
 
-    /// The loss and the damage that this replica is known to have.
+    /// The known problems of this replica's log: lost records, and offset ranges that are missing or corrupt.
     public var health: ReplicaHealth {
         var ranges: [DamagedRange] = []
         for segment in segments {
@@ -60,7 +60,8 @@ extension PartitionLog {
         set { local.loss = newValue }
     }
 
-    /// Durably records that the records at `offsets` are unreliable, so that a follower rebuilds its log.
+    /// Durably marks the records at `offsets` as unreliable, which means that they may differ from the leader's
+    /// records. If this replica is a follower, it then rebuilds its log from the leader.
     public func markUnreliable(_ offsets: Range<Offset>) throws(LogError) {
         try record(
             ReplicaHealth.Loss(provenEnd: offsets.upperBound, unreliableOffset: offsets.lowerBound))
@@ -76,12 +77,12 @@ extension PartitionLog {
         try local.storeManifestIfPossible(by: .now)
     }
 
-    /// Copies `loss` and `needsRebuild` from `source` to this log, which must be a complete replacement of `source`.
-    /// The next flush makes the change durable.
+    /// Copies the values of `loss` and `needsRebuild` from `source` to this log, which must be a complete replacement
+    /// of `source`. The next flush makes the change durable.
     ///
-    /// - Parameter isRebuilt: True if this log was rebuilt from the leader, so that it lacks the unreliable records of
-    ///   `source`. The manifest stores this value, so that a startup can complete an interrupted replacement of
-    ///   `source`.
+    /// - Parameter isRebuilt: True if this log was fetched from the leader instead of copied from `source`. This log
+    ///   then does not have the records that are marked as unreliable in `source`. The manifest stores this value, so
+    ///   that a startup can complete an interrupted replacement of `source`.
     public func inheritHealth(of source: PartitionLog, isRebuilt: Bool) throws(LogError) {
         try setNeedsRebuild(source.needsRebuild && !isRebuilt)
         var inherited = source.loss
@@ -97,8 +98,8 @@ extension PartitionLog {
     /// I/O.
     public func clearUnreliableOffset() throws(LogError) {
         guard loss?.unreliableOffset != nil else { return }
-        // Flush first, so that any earlier truncation is durable. A power failure could otherwise restore the
-        // unreliable records after `unreliableOffset` has been cleared.
+        // Flush first, so that a truncation that has removed the unreliable records is durable. Otherwise a power
+        // failure could bring these records back after `unreliableOffset` has been cleared.
         try complete(prepareFlush())
         loss?.unreliableOffset = nil
         try local.storeWithdrawal(by: .now)
@@ -113,7 +114,8 @@ extension PartitionLog {
         if isOnDisk { try local.storeManifestIfPossible(by: .nextFlush) }
     }
 
-    /// Records whether other replicas exist. Recovery corrects batches itself only if no other replica can supply them.
+    /// Records in the manifest whether the partition has other replicas. Recovery corrects a corrupt batch itself only
+    /// if no other replica can supply an intact copy.
     public func setHasOtherReplicas(_ hasOtherReplicas: Bool) throws(LogError) {
         guard local.manifest.head.hasOtherReplicas != hasOtherReplicas else { return }
         local.manifest.edit { $0.hasOtherReplicas = hasOtherReplicas }
@@ -139,9 +141,11 @@ extension PartitionLog {
         return min(earliestOffset, unsynced?.previous ?? earliestOffset)
     }
 
-    /// Records the log start offset in the manifest, which the next flush makes durable (docs/design/storage.md).
+    /// Writes the log start offset to the manifest file. The next flush makes that write durable
+    /// (docs/design/storage.md).
     ///
-    /// Deleting records must work on a full disk. If the manifest cannot be written, a checkpoint stores the offset.
+    /// If the disk is too full for the write, this method does not throw, because deleting records must work on a full
+    /// disk. A later checkpoint then stores the offset.
     ///
     /// - Parameter previous: The log start offset before its last change.
     public func persistLogStart(after previous: Offset) throws(LogError) {
@@ -153,7 +157,7 @@ extension PartitionLog {
             write = try local.storeManifestIfPossible(by: .nextFlush)
         } catch {
             // This error will take the log directory offline. Until then, the replica must not report the new log start
-            // offset as durable.
+            // offset as durable, so record the change with a write number that is never synced.
             flushState.logStartChanges.append((.max, previous))
             throw error
         }
@@ -197,8 +201,8 @@ extension PartitionLog {
     public func setNeedsRebuild(_ needsRebuild: Bool) throws(LogError) {
         guard self.needsRebuild != needsRebuild else { return }
         local.manifest.edit { $0.needsRebuild = needsRebuild }
-        // A full disk can postpone this write. The value is still stored in time, because the manifest is written again
-        // when the follower appends the batch after the offset gap that compaction has left.
+        // On a full disk, this write is skipped. `needsRebuild` is still stored before it is needed, because the
+        // follower writes the manifest again when it appends the batch that follows the compacted offset gap.
         if isOnDisk { try local.storeManifestIfPossible(by: .now) }
     }
 
@@ -208,8 +212,8 @@ extension PartitionLog {
     /// Permits an offset gap before the batch that ends at `end`. Call this before the batch is written.
     ///
     /// This method marks the gap as valid in the manifest file, and the flush of the batch makes that change durable.
-    /// For a log's first gap, this method syncs the manifest at once, which blocks on disk I/O. If a manifest lists no
-    /// gap, recovery can therefore treat every gap as damage.
+    /// For a log's first gap, this method syncs the manifest at once, which blocks on disk I/O. That sync guarantees
+    /// that a log whose manifest lists no gap has no valid gap, so recovery can treat any gap in such a log as damage.
     func permitGap(beforeBatchEndingAt end: Offset) throws(LogError) {
         try ensureFilesExist()
         let previous = local.manifest.head.gapEnd
@@ -242,8 +246,8 @@ extension PartitionLog {
             base > logEndOffset || !local.manifest.isDurable
                 || head.unlistedEnd >= base && active.size > 0
         else { return }
-        // Sync the batches first. Recovery accepts every offset gap below `unlistedEnd`, so it would not notice if a
-        // power failure removed batches there.
+        // Sync the active segment's batches before the roll. Recovery accepts every offset gap below the manifest's
+        // `unlistedEnd` as valid, so recovery would not notice if a power failure removed batches below that offset.
         if head.unlistedEnd >= base { try complete(prepareFlush()) }
         if base > logEndOffset { local.manifest.edit { $0.unlistedEnd = base } }
         try local.storeManifestIfPossible(by: .now)

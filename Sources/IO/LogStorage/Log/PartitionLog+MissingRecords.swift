@@ -9,9 +9,10 @@ internal import Records
 /// A placeholder segment without files stands for each range of missing offsets. Reads fail there, and the log start
 /// offset stays below the range. A repair replaces the placeholder with a real segment.
 extension PartitionLog {
-    /// Inserts a placeholder for `offsets`, which start at the end of a segment's batches or before the first segment.
+    /// Inserts a placeholder segment, which has no files, for the missing records at `offsets`. The range must start
+    /// either directly after the last remaining batch of a segment, or before the log's first segment.
     ///
-    /// - Parameter producers: The producer state at the start of `offsets`, if the caller has it.
+    /// - Parameter producers: The producer state at the start of `offsets`, if the caller has that state.
     func insertPlaceholder(
         for offsets: Range<Offset>, producers: ProducerStateTable? = nil, now: Timestamp
     ) throws(LogError) {
@@ -83,8 +84,8 @@ extension PartitionLog {
         defer { segment.release() }
         try segment.openSealed(nextOffset: old.nextOffset, configuration)
         segment.spans = old.spans
-        // Remove only the partial batch at the end of the segment. The background scrubber finds any earlier corrupt
-        // batches.
+        // The segment file has become shorter, and may now end within a batch. Remove only that partial batch. The
+        // background log scrubber finds any corrupt batches earlier in the file.
         let last =
             try segment.findRecordsEnd() ?? (
                 min(segment.recordsEnd, old.nextOffset - 1), segment.size
@@ -114,11 +115,11 @@ extension PartitionLog {
         throw .file(FileError(.failed, operation: "stat", path: active.path(.log), reason: reason))
     }
 
-    /// Marks the log as unreliable if it has transactional producers and its producer state was replayed across a range
-    /// of missing records. The state of the transactions may then be wrong. A follower rebuilds a log that has this
-    /// mark.
+    /// Marks the log as unreliable if it has transactional producers, and if the replay that rebuilt the producer state
+    /// had to skip missing records. The state of the transactions may then be wrong. A follower whose log has this mark
+    /// rebuilds the log from the leader.
     ///
-    /// - Parameter limit: The highest offset from which the replay was allowed to start.
+    /// - Parameter limit: The highest offset of a producer snapshot from which the replay was allowed to start.
     func markIfTransactionsAreUnknown(snapshotLimit limit: Offset) throws(LogError) {
         let replayStart = snapshots.last { $0 <= limit } ?? .none
         guard
@@ -140,8 +141,8 @@ extension PartitionLog {
             configuration: configuration)
     }
 
-    /// Replaces all missing records with batches without records, and aborts the transactions whose markers are
-    /// missing. This cannot be undone. Blocks on disk I/O.
+    /// Fills the offsets of all missing records with empty batches, and aborts the transactions whose markers are
+    /// missing. This change cannot be undone. Blocks on disk I/O.
     public func acceptMissingRecords(now: Timestamp) throws(LogError) {
         try checkOpen()
         while let missing = health.missingRanges.first {

@@ -273,8 +273,8 @@ extension PartitionLog {
         }
     }
 
-    /// Copies the state of the producers whose batches have already been deleted from `source`, and adds that state to
-    /// this log. This log must be a complete copy of `source`. Blocks briefly on disk I/O if such producers exist.
+    /// Adds producer state from `source` to this log, for the producers whose batches `source` has already deleted.
+    /// This log must be a complete copy of `source`. Blocks briefly on disk I/O if such producers exist.
     public func inheritProducers(of source: PartitionLog, now: Timestamp) throws(LogError) {
         guard isOnDisk, !lacksProducerState, let inherited = source.producers,
             producers?.inheritProducers(of: inherited, below: source.logStartOffset) == true

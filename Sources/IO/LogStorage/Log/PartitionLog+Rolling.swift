@@ -68,11 +68,12 @@ extension PartitionLog {
         let next = Segment(
             at: base, in: directory, on: fileSystem, isOnDisk: false, now: now)
         if base > logEndOffset {
-            // Create the old segment's file even if that segment is empty. The file's name then shows the offset at
-            // which the offset gap starts.
+            // The roll leaves an offset gap before the new segment. Create the old segment's file even if that segment
+            // is empty, because the file's name then shows the offset at which the gap starts.
             try createSegmentFile(closed)
-            // Sync the earlier batches before the manifest records the offset gap as valid. Recovery could otherwise
-            // mistake their loss for a part of the gap.
+            // Sync the batches before the offset gap first, and only then record the gap as valid in the manifest.
+            // Otherwise, if a power failure removed these batches, recovery could mistake their offsets for a part of
+            // the gap.
             try complete(prepareFlush())
         }
         try storeManifestBeforeRoll(to: base)

@@ -21,8 +21,8 @@ extension PartitionLog {
         active.buffered?.tail.pieces(in: 0..<active.size) ?? []
     }
 
-    /// Writes the in-memory tail to the active segment's file. If this method throws, the tail stays. Blocks on disk
-    /// I/O.
+    /// Writes the batches that are only in memory (the log's tail) to the active segment's file. If this method throws,
+    /// the batches stay in memory. Blocks on disk I/O.
     public func writeTail() throws(LogError) { try active.writeTail() }
 
     /// Frees the batches that `request.writeTail` has written, both in this log and in `request`. Call this before the
@@ -32,8 +32,9 @@ extension PartitionLog {
         active.trimTail()
     }
 
-    /// Returns `tailBudget` if an append of `count` bytes may stay in memory, and nil otherwise. The batches that are
-    /// not durable yet must remain small enough for the journal, and file descriptors must not be scarce.
+    /// Returns the memory budget `tailBudget` if the batches of an append of `count` bytes may stay in memory. Returns
+    /// nil if the batches must be written at once. That is the case if file descriptors are scarce, or if the batches
+    /// that are not durable yet would become too large for one write to the journal.
     func tailBudget(forAppending count: Int) -> TailBudget? {
         guard let tailBudget, fileSystem.descriptorPressure == .ample else { return nil }
         let (committed, segment) = (committedPoint, active)

@@ -120,7 +120,8 @@ extension PartitionLog {
             expiration: configuration.producerExpiration)
     }
 
-    /// Collects the parts of `sealed`, which must be one of `sealedSegments`. The transaction index is in memory.
+    /// Collects the files and data that an upload of `sealed` to tiered storage needs. The segment must be one of
+    /// `sealedSegments`. The result has a copy of the transaction index in memory.
     ///
     /// - Parameter producerSnapshot: The result of reading `storedSnapshot`. If the value is nil, this method reads or
     ///   rebuilds the snapshot, and blocks on disk I/O.
@@ -200,8 +201,8 @@ extension PartitionLog {
     public func markTiered() throws(LogError) {
         guard !isTiered else { return }
         try ensureFilesExist()
-        // Store the start offset too, because recovery does not raise the start offset of a tiered log to the base
-        // offset of its first segment.
+        // Store the current start offset together with the flag. For a tiered log, recovery uses the manifest's start
+        // offset as it is, and does not advance that offset to the first local segment.
         local.manifest.edit { ($0.isTiered, $0.startOffset) = (true, earliestOffset) }
         do throws(LogError) {
             try local.storeManifest(by: .now)
@@ -240,8 +241,8 @@ extension PartitionLog {
     ) throws(LogError) {
         try checkOpen()
         precondition(state.offset > logEndOffset, "the log must skip forward")
-        // Mark the log and write the producer snapshot before truncating, so that a crash cannot leave a log without
-        // its start offset or its producer state.
+        // Mark the log as tiered and write the producer snapshot before truncating, so that a crash cannot leave a log
+        // without its start offset or its producer state.
         try markTiered()
         try writeSnapshot(of: state.producers, at: state.offset)
         try truncateFully(

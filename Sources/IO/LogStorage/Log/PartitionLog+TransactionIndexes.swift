@@ -7,10 +7,12 @@ internal import Records
 /// Rebuilding the transaction indexes that are missing, incomplete or corrupt (decision 0300). Without its index entry,
 /// an aborted transaction would be visible to `read_committed` consumers.
 extension PartitionLog {
-    /// Rebuilds the transaction indexes that are corrupt, and the indexes for which `isIncomplete` is true. Each index
-    /// is replaced atomically and durably, so an interrupted rebuild is repeated at the next startup.
+    /// Rebuilds the transaction indexes that are corrupt, and the indexes of the segments for which `isIncomplete`
+    /// returns true. Each index is replaced atomically and durably, so an interrupted rebuild is repeated at the next
+    /// startup.
     ///
-    /// A corrupt batch could hide an abort marker, so the rest of its segment becomes a damaged range.
+    /// If the rebuild finds a corrupt batch, it marks the segment as damaged from that batch on, because the corrupt
+    /// bytes could contain an abort marker.
     func rebuildTransactionIndexes(now: Timestamp, isIncomplete: (Segment) throws(LogError) -> Bool)
         throws(LogError)
     {

@@ -13,20 +13,21 @@ internal import Records
 /// that the checkpointed recovery point is stale, because startup would otherwise conclude that the broker has lost
 /// synced data.
 extension PartitionLog {
-    /// Prepares a truncation to `offset`: the manifest file stops listing the batches from `offset` on as synced. The
-    /// caller must sync the manifest. If the log stays unchanged until that sync has completed, `truncate` need not
-    /// sync the manifest. The caller should first perform `prepareWriteBack`, because this method otherwise syncs the
-    /// segments on the calling thread.
+    /// Prepares a truncation to `offset` by updating the manifest file, so that the file no longer lists the batches
+    /// from `offset` on as synced. The caller must then sync the manifest. If the log stays unchanged until that sync
+    /// has completed, `truncate` need not sync the manifest again. Before calling this method, the caller should
+    /// perform the flush that `prepareWriteBack` returns. Otherwise this method syncs the segments on the calling
+    /// thread.
     ///
-    /// The log keeps its records. If the truncation does not follow, the next flush lists these records in the manifest
+    /// This method removes no records. If no truncation follows, the next flush lists the batches in the manifest
     /// again.
     ///
-    /// - Returns: The sync, or nil if `truncate` has to do all the work.
+    /// - Returns: The manifest sync that the caller must perform, or nil if `truncate` has to do all the work.
     public func prepareTruncation(to offset: Offset) throws(LogError) -> ManifestSync? {
         guard isOnDisk, offset < logEndOffset, offset >= segments[0].baseOffset else { return nil }
         let span = try remainingSpans(afterTruncatingTo: offset).spans.last
-        // Skip the preparation if it would lower the manifest's start offset. Deleted records would reappear if the
-        // truncation then did not happen.
+        // Skip the preparation if it would lower the log start offset in the manifest. If no truncation followed, the
+        // lower start offset would make deleted records visible again.
         guard span.end.offset >= logStartOffset else { return nil }
         try endCleaning()
         try withdrawClaims(after: span, lowersStart: true, by: .nextFlush)
@@ -46,13 +47,14 @@ extension PartitionLog {
         return (point, spans)
     }
 
-    /// Removes all records at and above `offset`. If `offset` is inside a batch, the whole batch is removed. If it
-    /// is among missing records or follows an offset gap, the log ends with the preceding batch.
+    /// Removes all records at and above `offset`. If `offset` is inside a batch, the whole batch is removed. If
+    /// `offset` is among missing records or follows an offset gap, the log ends with the preceding batch.
     ///
     /// Returns true if any records were removed. Blocks briefly on disk I/O.
     ///
-    /// - Parameter destination: the directory of a completed `SetAsideCopyTask` for `tail(from: offset)`. Whole
-    ///   segments are moved there instead of being deleted.
+    /// - Parameter destination: The directory in which a completed `SetAsideCopyTask` for `tail(from: offset)` keeps
+    ///   the removed records for an operator. Segments that are removed completely are moved there instead of being
+    ///   deleted.
     @discardableResult
     public func truncate(
         to offset: Offset, now: Timestamp, movingSegmentsTo destination: String? = nil

@@ -4,7 +4,8 @@ public import Model
 /// compaction or from a lost segment. The log's owner compares these gaps with another replica, and then confirms them
 /// or marks them as missing records.
 extension PartitionLog {
-    /// True until `confirmGaps` is called. Reading this value does not examine the segments.
+    /// True if the log may have offset gaps that must still be compared with another replica, because they could be
+    /// lost segments. `confirmGaps` clears the value. Reading this value does not examine the segments.
     public var needsGapConfirmation: Bool { local.unconfirmedOffsets != nil }
 
     /// The offset gaps that may be lost segments, because the log was opened without a manifest and no other replica

@@ -32,14 +32,16 @@ public final class PartitionLog {
         didSet { producers?.expiration = configuration.producerExpiration }
     }
 
-    /// The memory budget in which the next appends may keep their batches, or nil if the batches must be written at
-    /// once. The owner must make such batches durable, through the journal or a flush, before it acknowledges them.
+    /// The memory budget that allows the next appends to keep their batches in memory, or nil if each append must write
+    /// its batches to the segment file at once. Before the log's owner acknowledges a batch that is kept in memory, the
+    /// owner must make that batch durable through the journal or a flush.
     public var tailBudget: TailBudget?
 
     /// The segments and the manifest.
     let local: LocalLog
     var epochs = LeaderEpochCache()
-    /// The leader epochs that recovery has found in batch headers, but neither in the manifest nor in the checkpoint.
+    /// The leader epochs that recovery has found in batch headers, but neither in the manifest nor in the leader epoch
+    /// checkpoint file.
     var unconfirmedEpochs: [LeaderEpochCache.Entry] = []
     /// The producer and transaction state, or nil for a log that does not track it (the metadata log).
     public internal(set) var producers: ProducerStateTable?

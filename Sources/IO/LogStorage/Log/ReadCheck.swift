@@ -2,11 +2,12 @@ public import Bytes
 public import Model
 internal import Records
 
-/// The verification of a fetch response's batches, for bytes that are read from disk. Any thread can run it.
+/// The check for corruption in those batches of a fetch response that are read from disk. Any thread can run the check.
 ///
-/// The bytes may arrive in several pieces. The check therefore compares each base offset with the end of the preceding
-/// batch and with the end of the response. `PartitionLog.read` has already verified the offset of the first batch and
-/// the digests that cover batches with offset gaps.
+/// The check may receive the response's bytes in several parts. It therefore verifies each base offset only against the
+/// end offset of the preceding batch and the end offset of the response. `PartitionLog.read` has already verified the
+/// offset of the first batch. That method has also verified any batches with offset gaps against the manifest's
+/// digests.
 public struct ReadCheck: Sendable {
     public enum Outcome: Hashable, Sendable {
         /// The complete batches are valid. The value is their total size in bytes.

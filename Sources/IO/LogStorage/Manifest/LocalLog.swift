@@ -18,8 +18,8 @@ final class LocalLog {
     /// The last segment. It is stored separately, because every request for the partition reads it, and reaching it
     /// through the list would cost another cache miss.
     private(set) var active: Segment
-    /// The last run of batches that is synced in the segment files. This value is a copy: later appends may have
-    /// extended the same span in the segment.
+    /// The last run of batches (`LogSpan`) that is synced in the segment files. Later appends may extend the segment's
+    /// own `LogSpan` for this run, but do not change this value.
     var syncedSpan: LogSpan
     /// The data loss that the manifest file records for this log, if any.
     var loss: ReplicaHealth.Loss? {
@@ -32,7 +32,7 @@ final class LocalLog {
     }
     /// The corrupt offset ranges that the background log scrubber is checking or repairing.
     var corruptRanges: [CorruptRange] = []
-    /// True if a rebuild of the log is to repair the `corruptRanges`.
+    /// True if the log scrubber has decided to repair the `corruptRanges` by rebuilding the whole log from the leader.
     var isRepairedByRebuild = false
 
     init(in directory: String, id: LogIdentity, on fileSystem: any FileSystem, now: Timestamp) {
@@ -112,21 +112,23 @@ final class LocalLog {
         manifest.syncCompleted(request, claim: claim)
     }
 
-    /// Updates the manifest's list of synced batches after segments were replaced or lost, or after their spans have
-    /// changed. The next flush stores the list.
+    /// Updates the manifest's list of synced batches. Call this after segments were replaced or lost, or after a
+    /// segment's description of its batches (`Segment.spans`) has changed. The next flush stores the list.
     ///
     /// - Parameter offsets: The offsets of the segments whose files have changed, if any.
     func spansChanged(in offsets: Range<Offset>? = nil) {
         if offsets?.contains(syncedSpan.end.segment) == true {
-            // Move the synced position past the changed segments. That is safe because each changed segment either was
-            // synced completely, or has no bytes beyond the position that was already recorded as synced.
+            // The position up to which the log counts as synced lies in a changed segment. Move that position past the
+            // changed segments. The move is safe because each changed segment either was synced completely, or has no
+            // bytes beyond the old synced position.
             let later = segments.first { $0.baseOffset > syncedSpan.end.segment && !$0.isMissing }
             syncedSpan = later.map { LogSpan(emptyAt: $0.baseOffset) } ?? active.spans.last
         }
         manifest.abandonBody(isOutdated: true)
         manifest.editSpans { manifest in
-            // The stored manifest body may describe only the first part of its last segment. Replace all spans of that
-            // segment with the spans in memory, so that old and new spans are not mixed.
+            // The manifest's body (the list of older batches) may describe only the first part of the last segment that
+            // it lists. Replace all entries for that segment with the segment's current entries, so that old and new
+            // entries are not mixed.
             let segment = manifest.bodyEnd?.segment
             manifest.removeBodySpans { $0.end.segment == segment }
             claim(in: &manifest)
@@ -135,9 +137,9 @@ final class LocalLog {
 
     // MARK: Withdrawing
 
-    /// Records in the manifest that the batches after `span` no longer count as synced. Also increments the manifest's
-    /// `generation`, which invalidates the log's existing journal entries. Both changes must be durable before a
-    /// truncation.
+    /// Records in the manifest that the batches after the run of batches `span` no longer count as synced. This method
+    /// also increments the manifest's `generation`, which invalidates the log's existing journal entries. Both changes
+    /// must be durable before the log is truncated.
     ///
     /// - Parameter oldEnd: The log end offset before the truncation.
     func withdraw(after span: LogSpan, oldEnd: Offset, by deadline: ManifestFile.Deadline = .now)
@@ -147,8 +149,8 @@ final class LocalLog {
         let removed = segments[segmentIndex(for: span.end.segment)...]
         manifest.edit { head in
             head.generation += 1
-            // After a crash the removed batches may still exist, and recovery must not mistake their offset gaps for
-            // damage.
+            // If the broker crashes before the truncation is durable, the truncated batches still exist, but the
+            // manifest no longer lists them. Raise `unlistedEnd`, so that recovery accepts their offset gaps as valid.
             if removed.contains(where: \.mayHaveGaps) {
                 head.unlistedEnd = max(head.unlistedEnd, oldEnd)
             }
@@ -185,8 +187,9 @@ final class LocalLog {
         return removed
     }
 
-    /// Writes the manifest after a change that makes it list fewer synced batches. Removing records must work on a full
-    /// disk, so the manifest file is emptied if its head cannot be overwritten.
+    /// Writes the manifest file after a change that removes batches from its list of synced batches. If the disk is too
+    /// full for that write, this method empties the manifest file instead, because removing records must work on a full
+    /// disk.
     func storeWithdrawal(by deadline: ManifestFile.Deadline) throws(LogError) {
         manifest.abandonBody()
         do throws(LogError) {

@@ -39,8 +39,9 @@ final class ManifestFile: Sendable {
         var manifest: LogManifest
         /// True if the manifest file exists and starts with a valid `ManifestHead`.
         var exists = false
-        /// The manifest head that is in the file, in both copies of its `ProtectedBlock`, or nil if the head must be
-        /// written.
+        /// The manifest head (the fixed-size first part of the manifest) that the file currently contains. The file
+        /// stores the head twice (see `ProtectedBlock`). The value is nil if the head must be written again, and is set
+        /// only if both copies are current.
         var storedHead: ManifestHead?
         /// The sequence number of the last write to the manifest file. The `ProtectedBlock` that holds the manifest
         /// head uses the same sequence number.
@@ -50,15 +51,17 @@ final class ManifestFile: Sendable {
         var urgent: UInt64 = 0
         /// The sequence number of the write that created the manifest file.
         var created: UInt64 = 0
-        /// The bytes of the file that a new manifest body must not overwrite, because the head on disk may still refer
-        /// to an older body there. `since` is the number of the write that last pointed the head to another body.
+        /// The byte range of the file that a new manifest body (the list of older batches) must not overwrite, because
+        /// the durable version of the manifest head may still refer to an older body in that range. `since` is the
+        /// sequence number of the last write that made the head refer to a different body.
         var protected = (bytes: ProtectedBlock.size..<ProtectedBlock.size, since: UInt64(0))
         /// True if the manifest body in the file no longer describes the segments.
         var needsBody = false
         /// A new manifest body that has been written but not synced.
         var pending: (spans: [LogSpan], reference: ManifestHead.BodyReference, write: UInt64)?
         var isSwapping = false
-        /// The manifest head that `writeDeferredHead` must write. Every other write supersedes this head.
+        /// The manifest head that `writeDeferredHead` must write later. Any other write to the manifest file cancels
+        /// that deferred write.
         var deferredHead: ManifestHead?
         /// False once the log was renamed or closed, because another log may then use the file's path.
         var allowsDeferredWrites = true
@@ -123,7 +126,8 @@ final class ManifestFile: Sendable {
         var damage: String?
     }
 
-    /// Reads the file and adopts its contents. The previous process may not have synced them.
+    /// Reads the manifest file, and makes its contents the manifest in memory. The contents do not count as durable
+    /// yet, because the previous broker process may not have synced the file.
     ///
     /// - Parameter deadline: The time by which the contents must be durable.
     /// - Throws: `corruptFile` if the manifest has an unknown format version.
@@ -179,8 +183,9 @@ final class ManifestFile: Sendable {
 
     // MARK: Writing the head
 
-    /// Makes the next `store` write the manifest head even if it has not changed. The body needs no rewrite, because a
-    /// head refers only to a body whose sync has succeeded.
+    /// Makes the next `store` write the manifest's fixed-size head even if the head has not changed. The manifest's
+    /// body (the list of older batches) needs no rewrite, because the head refers to a body only after that body has
+    /// been synced.
     func requireRewriteOfHead() { state.withLock { $0.storedHead = nil } }
 
     /// Changes the manifest head in memory. The next `store` writes the change.
@@ -281,8 +286,9 @@ final class ManifestFile: Sendable {
 
     // MARK: Syncing
 
-    /// Returns the manifest's part of a flush request. A checkpoint syncs all writes. Any other flush syncs the file
-    /// only for a new body, or for a write with the deadline `nextFlush` or `now`.
+    /// Returns the part of a flush request that syncs the manifest file. A flush for a checkpoint syncs the file if any
+    /// write is unsynced. Any other flush syncs the file only if a new manifest body (the list of older batches) has
+    /// been written, or if an unsynced write has the deadline `nextFlush` or `now`.
     func prepareSync(isCheckpoint: Bool) -> SyncRequest {
         state.withLock { state in
             let due = isCheckpoint || state.pending != nil ? state.written : state.urgent
@@ -364,8 +370,9 @@ final class ManifestFile: Sendable {
 
     // MARK: Swapping segments
 
-    /// Durably stops listing the segments in `offsets` as synced. They are about to be replaced, and recovery must not
-    /// report their change as data loss. Any thread may call this method.
+    /// Durably records in the manifest that the segments in `offsets` no longer count as synced. A compaction or a
+    /// repair is about to replace these segments, and recovery must not report the replacement as data loss. Any thread
+    /// may call this method.
     func beginSwap(of offsets: Range<Offset>) throws(LogError) {
         try withFileLock { state throws(LogError) in
             let earlier = state.manifest.head.swapRange ?? offsets
@@ -384,8 +391,8 @@ final class ManifestFile: Sendable {
         try sync()
     }
 
-    /// Records that the replacement of segments that `beginSwap` started was completed or reverted. The next flush
-    /// lists these segments in the manifest again.
+    /// Ends the replacement of segments that `beginSwap` has started. Call this after the replacement was completed or
+    /// reverted. The next flush lists the affected segments in the manifest again.
     func endSwap() {
         state.withLock { state in
             guard state.isSwapping else { return }

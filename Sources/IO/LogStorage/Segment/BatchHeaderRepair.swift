@@ -3,13 +3,15 @@ internal import Model
 internal import Ports
 internal import Records
 
-/// The correction of a flipped bit in a batch header, without a copy from another replica.
+/// The correction of a flipped bit in a batch header, without a copy of the batch from another replica.
 ///
-/// The CRC identifies a flipped bit in the fields that it covers, and it confirms a corrected length. The base offset
-/// and the leader epoch are not covered by the CRC, so the caller takes them from the manifest.
+/// The batch's CRC can locate a flipped bit in the fields that the CRC covers, and can confirm a corrected length
+/// field. The CRC does not cover the base offset and the leader epoch, so the caller takes these values from the
+/// manifest.
 ///
-/// The broker uses the result to distinguish corruption from a torn write. The broker applies a patch only if the
-/// batch already passes its CRC check. The offline commands apply every patch (decision 0507).
+/// The broker uses the resulting `Patch` to distinguish corruption from a torn write. The broker writes a patch to the
+/// file only if the batch passes its CRC check even without the patch. The offline commands write every patch (decision
+/// 0507).
 struct BatchHeaderRepair {
     private typealias Field = RecordBatchHeader.FieldOffset
 
@@ -28,8 +30,9 @@ struct BatchHeaderRepair {
             bytes.overwrite(value, at: 0)
         }
 
-        /// True if the patch comes from a search for a flipped bit. False if the patch changes a field that the CRC
-        /// does not cover, so that the batch passes its CRC check even without the patch.
+        /// True if the patch was found by searching for a flipped bit that explains a failed CRC check. False if the
+        /// patch changes the base offset, the leader epoch or the magic byte. The CRC does not cover these fields, so
+        /// such a batch passes its CRC check even without the patch.
         var isGuess: Bool {
             ![Field.baseOffset, Field.partitionLeaderEpoch, Field.magic].contains(position)
         }

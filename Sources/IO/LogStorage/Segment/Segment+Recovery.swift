@@ -102,8 +102,8 @@ extension Segment {
         return scanner.batchError == nil
     }
 
-    /// Continues a scan after corrupt bytes. The next batch receives an index entry, so that searches can skip the
-    /// corrupt bytes.
+    /// Advances the segment's end to `point`, so that the recovery scan can continue after corrupt bytes. The next
+    /// batch receives an offset index entry, so that lookups can skip the corrupt bytes.
     func skipDamage(upTo point: LogPoint) {
         spans.appendUnverified(upTo: point)
         (size, nextOffset, recordsEnd) = (point.position, point.offset, point.offset)
@@ -130,8 +130,9 @@ extension Segment {
         recents.record(nextOffset, at: size)
     }
 
-    /// Rewinds the segment to the last index entry at or below `offset` that matches the log file, or to the start if
-    /// there is none, so that a `LogScanner` can start there. Returns the file size.
+    /// Moves the segment's end in memory back to the position at which a `LogScanner` must start. That position is the
+    /// last offset index entry at or below `offset` that matches the `.log` file. If there is no such entry, the
+    /// position is the start of the segment. Returns the size of the `.log` file.
     func resume(at offset: Offset) throws(LogError) -> Int {
         let fileSize = try fileSize(file())
         size = fileSize
@@ -223,7 +224,8 @@ extension Segment {
             updateMaxTimestamp(of: header)
             scanner.skip(header)
         }
-        // If the scan has stopped at a corrupt batch, one of the unread batches may have the indexed timestamp.
+        // If the scan has stopped at a corrupt batch, the largest timestamp in the time index may belong to one of the
+        // unread batches, so take that timestamp into account too.
         if scanner.position < size { maxTimestamp = max(maxTimestamp, indexed) }
     }
 

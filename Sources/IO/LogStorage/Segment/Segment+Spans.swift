@@ -13,13 +13,14 @@ extension Segment {
         ]
     }
 
-    /// True if an offset gap may precede one of the segment's batches or the next segment.
+    /// True if there may be an offset gap before any batch of this segment, or between this segment and the next
+    /// segment.
     var mayHaveGaps: Bool {
         spans.end.offset < nextOffset
             || spans.all.contains { if case .consecutive = $0.kind { false } else { true } }
     }
 
-    /// The point after the last batch.
+    /// The byte position and the offset at which the segment's last batch ends.
     var end: LogPoint { LogPoint(segment: baseOffset, position: size, offset: recordsEnd) }
 
     /// Calls `body` for each batch in `range`. Skips known damage, and ends at any other invalid header.
@@ -61,8 +62,8 @@ extension Segment {
         return headers
     }
 
-    /// Returns the first point in a part of the segment whose batch fails its CRC check or contradicts the manifest.
-    /// Returns nil if all batches are valid.
+    /// Returns the position and the offset of the first batch between `start` and `end` that fails its CRC check or
+    /// contradicts the manifest. Returns nil if all batches in that range are valid.
     func firstInvalidPoint(from start: LogPoint, upTo end: Int) throws(LogError) -> LogPoint? {
         var scanner = BatchScanner(
             try file(), from: start.position, to: end, window: LogLimits.scanWindow)
@@ -76,7 +77,8 @@ extension Segment {
         return point.position < end ? point : nil
     }
 
-    /// Verifies the batches with offset gaps in `bytes` against the manifest's digests, once for each span. Blocks on
+    /// Verifies the batches in the byte range `bytes` against the manifest's digests. The manifest has a digest for
+    /// each run of batches (`LogSpan`) with offset gaps. A run that has already been verified is skipped. Blocks on
     /// disk I/O.
     func verifyDigests(in bytes: Range<Int>) throws(LogError) {
         try spans.forEach(in: bytes) { span throws(LogError) in
@@ -89,8 +91,8 @@ extension Segment {
     }
 
     /// Like `position(of:)`, but throws if a corrupt base offset has led the search to the wrong batch. This check is
-    /// possible only where the manifest lists the batches as consecutive. The check also compares the offsets of the
-    /// found batch with the next batch, unless the next batch starts at `bound`.
+    /// possible only where the manifest lists the batches as having no offset gaps. The check also verifies that the
+    /// next batch continues the offsets of the found batch, unless the found batch ends at or above `bound`.
     func verifiedPosition(of offset: Offset, below bound: Offset) throws(LogError) -> Int {
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
         let position = try position(of: offset)
@@ -101,7 +103,8 @@ extension Segment {
     private func verifyBatch(at position: Int, containing offset: Offset, below bound: Offset)
         throws(LogError)
     {
-        // Select the span by offset rather than by position, because a search that went wrong can end in a later span.
+        // Find the manifest's run of batches (`LogSpan`) that contains `offset`. Do not use `position` for this lookup,
+        // because a corrupt base offset can have led the search to a position in a later run.
         let index = spans.all.firstIndexAfter { $0.end.offset > offset }
         guard index < spans.all.count, case .consecutive = spans.all[index].kind else { return }
         let end = spans.all[index].end
@@ -147,7 +150,8 @@ extension Segment {
         return point
     }
 
-    /// Returns the spans that remain if the segment is truncated at `point`.
+    /// Returns the runs of batches (`LogSpan`) that the manifest would list for this segment after a truncation at
+    /// `point`.
     func spans(upTo point: LogPoint) throws(LogError) -> SegmentSpans {
         var kept = spans
         var removedDigest: UInt64?
@@ -161,8 +165,9 @@ extension Segment {
 }
 
 extension SegmentSpans {
-    /// Returns true if `batch` at `point` agrees with the manifest's spans. At the start of a span with offset gaps,
-    /// this method also verifies the span's digest.
+    /// Returns true if `batch`, which starts at `point`, agrees with the run of batches (`LogSpan`) that the manifest
+    /// lists at that position. If `batch` is the first batch of a run with offset gaps, this method also verifies the
+    /// digest of the whole run.
     func confirm(_ batch: RecordBatchHeader, at point: LogPoint, in file: any File) throws(LogError)
         -> Bool
     {
@@ -175,8 +180,8 @@ extension SegmentSpans {
 }
 
 extension LocatedSpan {
-    /// Returns true if the span has offset gaps, all its batch headers are readable, and their digest differs from the
-    /// span's digest.
+    /// Returns true if the digest of the batch headers in `file` differs from the manifest's digest for this run of
+    /// batches. Returns false if a header is unreadable, or if the run has no offset gaps and therefore no digest.
     func hasWrongDigest(in file: any File) throws(LogError) -> Bool {
         guard let digest else { return false }
         return try Self.digest(of: bytes, in: file) ?? digest != digest

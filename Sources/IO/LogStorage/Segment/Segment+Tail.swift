@@ -6,7 +6,7 @@ internal import Ports
 final class BufferedTail {
     fileprivate(set) var tail: SegmentTail
     fileprivate let writer: TailWriter
-    /// The byte position up to which a flush of the in-memory batches has already been requested.
+    /// The byte position in the segment up to which the in-memory batches are already included in a flush request.
     fileprivate var requestedEnd: Int
 
     fileprivate init(_ tail: SegmentTail, _ writer: TailWriter) {
@@ -31,7 +31,8 @@ extension Segment {
         buffered.map { $0.tail.end - $0.requestedEnd >= SegmentTail.urgentSize } ?? false
     }
 
-    /// Appends `bytes` to the in-memory tail. Returns false if the tail or the budget is too full.
+    /// Appends `bytes` to the segment's in-memory batches (its tail). Returns false if the tail would exceed its size
+    /// limit, or if `budget` has no space for the bytes.
     func buffer(_ bytes: SharedBytes, for file: any File, in budget: TailBudget) -> Bool {
         guard size - writtenSize + bytes.count <= SegmentTail.sizeMax else { return false }
         let target =

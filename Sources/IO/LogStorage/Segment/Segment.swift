@@ -24,8 +24,9 @@ final class Segment {
 
     /// The size in bytes of the valid batches in the file and the in-memory tail.
     var size = 0
-    /// The size of the segment file when this process loaded the log. The page cache's copy of these bytes counts as
-    /// unverified, because another program may have changed the bytes or may have read them from a damaged disk.
+    /// The size of the segment file when this process loaded the log. These bytes count as unverified even if they are
+    /// in the page cache. Another program may have changed the bytes, or may have loaded them into the page cache from
+    /// a damaged disk.
     var inheritedSize = 0
     /// The offset after the last batch. For a sealed segment, the base offset of the next segment.
     var nextOffset: Offset
@@ -50,7 +51,8 @@ final class Segment {
     /// The segment's batches, summarized as runs of batches (`LogSpan`) in the form that the log's manifest file
     /// stores.
     var spans: SegmentSpans
-    /// The start positions of the spans with offset gaps whose digests a read has already verified.
+    /// The start positions of the runs of batches (`LogSpan`) that a read has already verified against the manifest's
+    /// digests. Only runs with offset gaps have a digest.
     var verifiedSpans: Set<Int> = []
     /// The corrupt ranges that recovery has found and kept, in ascending order.
     var damage: [SegmentDamage] = []
@@ -162,8 +164,8 @@ final class Segment {
         let file = try fileWithoutTail()
         if hasPartialWrite { try removePartialWrite(file) }
         let isBuffered = budget.map { buffer(bytes, for: file, in: $0) } == true
-        // Preallocation shortens the sync of a segment. An append that stays in memory skips the optional
-        // preallocation, because the call can block.
+        // Preallocating disk blocks makes the sync of a segment faster, but the call can block. An append whose batches
+        // stay in memory therefore preallocates only if `settings.preallocates` requires it.
         if settings.reservesAhead, !isBuffered || settings.preallocates {
             reserve(file, upTo: size + bytes.count, settings)
         }
@@ -263,9 +265,9 @@ final class Segment {
         return files
     }
 
-    /// Writes the buffered index entries once enough have accumulated. A failure must not fail the append, whose
-    /// batches are already written. The entries then stay in memory, where lookups still find them, and the next call
-    /// retries. `seal` reports a persistent failure.
+    /// Writes the buffered index entries to the index files once enough entries have accumulated. This method ignores a
+    /// failed write, because the append has already written its batches and must not fail. The entries then stay in
+    /// memory, where lookups still find them, and the next call retries. `seal` reports a persistent failure.
     ///
     /// - Returns: With `forSync`, the written files, which the caller must sync. Otherwise the list is empty.
     @discardableResult

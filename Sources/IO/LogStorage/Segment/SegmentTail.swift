@@ -40,7 +40,7 @@ struct SegmentTail: Sendable {
         pieces.append((end, bytes.detached()))
     }
 
-    /// Removes the pieces that end at or below `position`.
+    /// Frees the bytes of each append that ends at or below the segment's byte position `position`.
     mutating func removePieces(upTo position: Int) {
         let count = pieces.firstIndexAfter { $0.end > position }
         guard count > 0 else { return }

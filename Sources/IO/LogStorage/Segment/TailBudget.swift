@@ -2,9 +2,9 @@ public import Ports
 internal import Synchronization
 
 /// The memory budget for the batches that the logs of one log directory keep in memory (their *tails*), together with
-/// the disk space that is reserved for these batches (decision 0509). Acknowledged batches in a tail have no blocks in
-/// their segment yet, and other writers can fill the disk at any time. The budget therefore admits batches only while a
-/// placeholder file reserves `limit` bytes of disk space.
+/// the disk space that is reserved for these batches (decision 0509). A batch can be acknowledged before it is written
+/// to its segment file, and other writers can fill the disk in the meantime. The budget therefore lets batches stay in
+/// memory only while a placeholder file reserves `limit` bytes of disk space.
 ///
 /// All methods are thread-safe.
 public final class TailBudget: Sendable {
@@ -56,7 +56,7 @@ public final class TailBudget: Sendable {
 
     // MARK: Disk space
 
-    /// The free space that `allocateDiskSpace` needs.
+    /// The number of bytes that `allocateDiskSpace` must still reserve on the disk.
     public var missingDiskBytes: Int64 { max(0, Int64(limit) - heldBytes.withLock { $0 }) }
 
     /// Reserves the disk space. Blocks on disk I/O. Throws `noSpace` if the disk is full.

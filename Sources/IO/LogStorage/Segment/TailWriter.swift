@@ -3,10 +3,11 @@ internal import Ports
 internal import Synchronization
 
 /// The writer that appends a segment's in-memory batches (its tail) to the segment's file. The log's event loop and the
-/// flushes in flight share the writer.
+/// running flushes share the writer.
 ///
-/// The writer's lock orders all these writes, and is never held during a sync. Before the loop changes the file in any
-/// other way, it writes the whole tail or cancels the writer. A flush that runs later then has nothing left to write.
+/// The writer's lock serializes their writes, and is never held during a sync. Before the event loop changes the file
+/// in any other way, it writes all in-memory batches or cancels the writer. A flush that runs later then has nothing
+/// left to write, and cannot overwrite that change.
 final class TailWriter: Sendable {
     let file: any File
     let budget: TailBudget

@@ -28,9 +28,10 @@ extension SetAsideStore {
         return entries
     }
 
-    /// Moves the deleted log at `source` into the set-aside store if a log that was rebuilt from the leader has
-    /// replaced it. Such a deleted log remains if the process stops during or just after the replacement. Returns the
-    /// store's new entry, or nil for any other deleted log.
+    /// Moves the deleted log at `source` into the set-aside store, which keeps removed data for an operator. This
+    /// happens only if the log was deleted because a new log, rebuilt from the leader, has replaced it. Such a deleted
+    /// log remains on disk if the process stops during or just after the replacement. Returns the store's new entry, or
+    /// nil for any other deleted log.
     ///
     /// The deleted log's directory name contains the ID of the new log, which can be in any log directory. The new
     /// log's manifest shows whether that log was rebuilt or only moved between log directories.
@@ -88,8 +89,8 @@ extension SetAsideStore {
         } catch {
             entry.topicID = nil
         }
-        // The first sync of a log makes its topic ID durable. A log without that ID has therefore never been synced,
-        // and its records were acknowledged only if its topic does not wait for syncs.
+        // The first sync of a log makes its topic ID durable, so a log without a topic ID has never been synced. Its
+        // records can have been acknowledged only if its topic acknowledges writes without waiting for a sync.
         if entry.topicID == nil, entry.impact == .committed { entry.impact = .possiblyCommitted }
     }
 }

@@ -55,12 +55,14 @@ public struct RemoteObjectKeys: Sendable {
         "\(prefix)\(name.path).\(kind.rawValue)"
     }
 
-    /// Returns the key of the empty object which shows that a segment is deleted and in its grace period.
+    /// Returns the key of a segment's deletion mark. The mark is an empty object. It shows that the segment has been
+    /// deleted, and that the segment's objects are kept only until a grace period ends.
     public func deletionMarkKey(of name: RemoteSegmentName) -> String {
         "\(prefix)\(name.path).\(Self.deletionMarkSuffix)"
     }
 
-    /// Returns the segment whose deletion mark has this key, or nil if the key is not a deletion mark's.
+    /// Returns the name of the segment that the object with this key marks as deleted. Returns nil if the object is not
+    /// a deletion mark.
     public func parseDeletionMark(_ key: String) -> RemoteSegmentName? {
         guard key.hasSuffix("." + Self.deletionMarkSuffix) else { return nil }
         return parse(key.dropLast(Self.deletionMarkSuffix.count) + RemoteObjectKind.log.rawValue)?

@@ -43,9 +43,11 @@ package struct PartitionCopy {
     package struct GapRules {
         /// The topic's `delete.retention.ms`.
         package var tombstoneRetention: Duration
-        /// True while the topic has no failover cut yet. No failover can then depend on the copied records.
+        /// True while the topic has no failover cut yet, that is, no offsets at which a failover could end its logs.
+        /// Until the first cut, no failover can depend on the copied records.
         package var isInitialCopy: Bool
-        /// True if the local log has no record that a missed tombstone could delete.
+        /// True if the local log has no records. It then does not matter if the mirror misses a tombstone, because the
+        /// tombstone could not delete any local record.
         package var isLogEmpty: Bool
 
         package init(tombstoneRetention: Duration, isInitialCopy: Bool, isLogEmpty: Bool) {
@@ -62,8 +64,8 @@ package struct PartitionCopy {
         package var hasGaps = false
     }
 
-    /// The maximum number of ended transactions that are kept in memory for the search for a failover cut. Beyond this
-    /// limit, these transactions are dropped, and the pending searches become invalid.
+    /// The maximum number of ended transactions that are kept in memory for the computation of a failover cut. If this
+    /// limit is exceeded, all ended transactions are dropped, and the pending attempts to find a cut become invalid.
     static let endedTransactionsMax = 20_000
     /// The largest number of producers in `inputTopics`. At this limit, the entry with the lowest producer ID is
     /// dropped.
@@ -86,8 +88,8 @@ package struct PartitionCopy {
     package private(set) var sourceEnd: Offset?
     /// The source cluster's log start offset in the latest response.
     package private(set) var sourceStart = Offset.zero
-    /// The latest time at which the source partition had no records other than those that have now been copied. The
-    /// partition's lag is measured from this time.
+    /// The latest time for which the mirror is known to have copied every record that the source partition had at that
+    /// time. The partition's lag is measured from this time.
     package private(set) var caughtUpTime: Timestamp
     /// False while `caughtUpTime` is still the initial value.
     package private(set) var isLagMeasured = false
@@ -109,8 +111,8 @@ package struct PartitionCopy {
     /// Samples of the source cluster's high watermark that the copy has not reached yet, each with the time of its
     /// Fetch response. When the copy reaches a sample, the sample's time becomes `caughtUpTime`.
     private var lagSamples: [(offset: Offset, time: Timestamp)] = []
-    /// The progress of the copy before it skipped records that the source cluster had deleted. The value is nil unless
-    /// the local log still has to be advanced past the skipped offsets.
+    /// The copy progress from just before the mirror skipped records that the source cluster had deleted. The value is
+    /// set only until the local log has been advanced past the skipped offsets.
     private var beforeSkip: LogProgress?
 
     /// Creates the state machine that continues to copy a partition from the end of the local log.
@@ -141,18 +143,21 @@ package struct PartitionCopy {
 
     // MARK: Cuts
 
-    /// A version number that changes whenever the offsets that were read earlier can no longer be used for a failover
-    /// cut of this partition.
+    /// A version number that changes whenever the high watermarks that were read from the source cluster so far can no
+    /// longer be used to compute a failover cut for this partition.
     ///
-    /// The value is nil while the partition cannot get a failover cut. That is the case until the copy has been
-    /// compared with the source cluster's log, after a failure, while deleted records are being skipped, and while
-    /// `check` is pending.
+    /// The value is nil while the partition cannot get a failover cut, which is the case:
+    ///
+    /// - until the last copied batch has been compared with the source cluster's log;
+    /// - after a failure;
+    /// - while the mirror skips records that the source has deleted;
+    /// - while the check for missed tombstones (`check`) is pending.
     package var generation: Int64? {
         tracker.confirmedEpoch == nil || failure != nil || beforeSkip != nil || check != nil
             ? nil : generationNumber
     }
 
-    /// The transactions that have ended and have not been forgotten, followed by the open transactions.
+    /// The ended transactions that `forgetTransactions` has not removed yet, followed by the open transactions.
     package var transactions: [TransactionPart] { endedTransactions + tracker.transactions }
 
     /// Forgets the transactions whose markers are below `offset`. The caller must ensure that the search for the next
@@ -164,8 +169,8 @@ package struct PartitionCopy {
     /// The group offsets that the mirror has read so far, if the partition belongs to `__consumer_offsets`.
     package var offsetsSnapshot: OffsetsSnapshot { OffsetsSnapshot(tracker: tracker) }
 
-    /// Moves the ended transactions from `tracker` to `endedTransactions`, so that `tracker` applies their offset
-    /// commits at once. Also updates `inputTopics`.
+    /// Moves the ended transactions from `tracker` to `endedTransactions`, so that `tracker` can apply the group
+    /// offsets that these transactions have committed without waiting for a failover cut. Also updates `inputTopics`.
     private mutating func collectEndedTransactions() {
         for transaction in tracker.transactions {
             if transaction.markerOffset != nil { endedTransactions.append(transaction) }
@@ -187,7 +192,8 @@ package struct PartitionCopy {
 
     // MARK: Fetching
 
-    /// Makes the next fetch compare the last copied batch again, because a source broker may have restarted.
+    /// Makes the next fetch verify again that the source cluster's log has the last copied batch. Call this if a source
+    /// broker may have restarted.
     package mutating func requireComparison() { tracker.confirmedEpoch = nil }
 
     /// Returns true if the source cluster's leader in `leaderEpoch` is known to have the last copied batch.
@@ -257,8 +263,9 @@ package struct PartitionCopy {
         let (start, read) = (position, try tracker.read(records))
         collectEndedTransactions()
         tracker.confirmedEpoch = fetch.leaderEpoch
-        // Invalidate the pending searches for a failover cut. Compaction has removed a record because a later record
-        // has the same key, and a cut at the offsets read earlier may end before that later record.
+        // After a compaction, invalidate the pending attempts to find a failover cut. Compaction removes a record if a
+        // later record has the same key. A cut at the high watermarks that were read earlier may end before that later
+        // record, and the log would then have neither record.
         if read.hasGaps || isCompacted { generationNumber += 1 }
         if read.hasGaps { noteGap(in: response, rules: rules, now: now) }
         check?.skip(to: response.logStartOffset)
@@ -279,10 +286,11 @@ package struct PartitionCopy {
 
     // MARK: Compaction
 
-    /// Handles an offset gap that compaction has left in the source cluster. A tombstone or a transaction marker that
-    /// was written after `caughtUpTime` stays in the source's log for `delete.retention.ms`. If the lag is below both
-    /// that time and `trustedLagMax`, the mirror has therefore missed no tombstone and no marker. Otherwise this method
-    /// starts a `TombstoneCheck`.
+    /// Handles an offset gap that compaction has left in the source cluster's log.
+    ///
+    /// A tombstone or a transaction marker that was written after `caughtUpTime` stays in the source's log for
+    /// `delete.retention.ms`. If the mirror's lag is below both `delete.retention.ms` and `trustedLagMax`, the mirror
+    /// has therefore missed no tombstone and no marker. With a larger lag, this method starts a `TombstoneCheck`.
     private mutating func noteGap(in response: Response, rules: GapRules, now: Timestamp) {
         check?.extendSearch(to: response.highWatermark)
         let trustedLag = min(rules.tombstoneRetention, Self.trustedLagMax)
@@ -290,11 +298,13 @@ package struct PartitionCopy {
         check = TombstoneCheck(below: position)
     }
 
-    /// Sets `failure` if the copy has reached the source cluster's high watermark and still has an open transaction
-    /// that began below the source's last stable offset. Compaction has then removed the marker of that transaction.
+    /// Sets `failure` if the source cluster's compaction has removed a transaction marker before the mirror copied it.
+    /// That has happened if the mirror has reached the source's high watermark, and the local log still has an open
+    /// transaction that began below the source's last stable offset.
     private mutating func checkMarkers(with response: Response) {
         let stable = response.lastStableOffset
-        // The last stable offset is never below the log start offset, even if an open transaction began earlier.
+        // Skip the check if the last stable offset equals the log start offset. The last stable offset never falls
+        // below the log start offset, so a transaction that began earlier may then still be open in the source.
         guard position >= response.highWatermark, stable > response.logStartOffset,
             let transaction = tracker.progress.openTransactions.first(where: {
                 $0.offsets.lowerBound < stable
@@ -305,8 +315,8 @@ package struct PartitionCopy {
             + "\(transaction.offsets.lowerBound.rawValue) before that marker was copied."
     }
 
-    /// Ends the check for missed tombstones if that check has a result. Sets `failure` if the local log lacks a
-    /// tombstone.
+    /// Ends the check for missed tombstones if that check has a result. Sets `failure` if the source cluster has
+    /// removed a tombstone before the mirror copied it.
     package mutating func concludeCheck() {
         switch check?.conclude() {
         case .pending, nil: break
@@ -320,12 +330,13 @@ package struct PartitionCopy {
 
     // MARK: Deleted records
 
-    /// Returns the batches that fill the gap between the local log's end and the source cluster's log start offset.
+    /// Returns the batches that fill the offset gap after the source cluster has deleted records that were not copied
+    /// yet. The gap reaches from the local log's end to the source's log start offset.
     ///
-    /// The deleted records may have included the markers of open transactions. These transactions would block
-    /// `read_committed` consumers forever, so the result has an abort marker for each of them. If the source's log is
-    /// empty, an empty batch gives the local log the source's end offset. The next failover cut moves the log start
-    /// offset past all of these batches.
+    /// The deleted records may have included the markers of transactions that are open in the local log. These
+    /// transactions would block `read_committed` consumers forever, so the result has an abort marker for each of them.
+    /// If the source's log is empty, the result also has an empty batch that advances the local log to the source's end
+    /// offset. The next failover cut moves the local log start offset past all of the returned batches.
     private mutating func gapFillingBatches(
         from old: LogProgress, to start: Offset, before batches: SharedBytes, now: Timestamp
     ) -> [SharedBytes] {
@@ -338,7 +349,8 @@ package struct PartitionCopy {
                 offset: old.position + Int64(index), leaderEpoch: epoch)
         }
         let end = old.position + Int64(filler.count)
-        // The log start offset can lie inside the first batch.
+        // The abort markers must end before the first fetched batch. That batch can begin below `start`, because the
+        // source's log start offset can lie inside a batch.
         let limit =
             batches.isEmpty
             ? start : Offset(Int64(bitPattern: batches.integer(at: 0, as: UInt64.self)))

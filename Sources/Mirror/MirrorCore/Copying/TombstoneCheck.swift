@@ -3,11 +3,12 @@ package import Model
 package import Records
 
 /// The check that a mirror has missed no tombstone in a partition. The check runs after the mirror has read offset gaps
-/// that compaction left in the source (docs/design/mirror.md).
+/// that compaction left in the source cluster's log (docs/design/mirror.md).
 ///
-/// The check reads the local log and the source cluster's log side by side, and tracks the local records that the
-/// source lacks. If no later local record has the key of such a record, the source has removed that key's tombstone
-/// before the mirror copied it. The result does not depend on `delete.retention.ms`.
+/// The check reads the local log and the source's log side by side, and tracks the local records that the source no
+/// longer has. For each such record, the local log must have a later record with the same key. Otherwise the source has
+/// removed that key's tombstone before the mirror copied the tombstone. The result does not depend on
+/// `delete.retention.ms`.
 package struct TombstoneCheck {
     package enum Verdict: Equatable {
         case pending
@@ -18,8 +19,8 @@ package struct TombstoneCheck {
 
     /// The offset from which the next fetch must read the source cluster's log.
     package private(set) var position = Offset.zero
-    /// The end offset of the local records that the check examines. Only the tombstones for these records may have been
-    /// missed.
+    /// The offset below which the check examines the local records. A missed tombstone can affect only records below
+    /// this offset.
     private let checkedEnd: Offset
     /// The maximum number of entries in `removed`. If `removed` is full, a further pass over the log checks the
     /// remaining records.
@@ -107,8 +108,9 @@ package struct TombstoneCheck {
         let first = removed.firstRetainedOffset
         if let first, first == suspect { return .missed(first) }
         guard first != nil || passEnd < checkedEnd else { return .passed }
-        // A second pass over the log must confirm a missing tombstone, because this cluster's own compaction may have
-        // removed the value and its tombstone during the first pass.
+        // Start another pass over the log. A tombstone that seems to be missing must be confirmed by that pass, because
+        // the destination cluster's compaction may have removed both the record and its tombstone during the previous
+        // pass.
         (position, suspect) = (first ?? passEnd, first)
         (removed, passEnd) = (LatestValues(), checkedEnd)
         return .pending

@@ -9,8 +9,9 @@ package struct CopyProgress {
     /// and computes that partition's failover cut later.
     package static let lagMax = Duration.seconds(2)
 
-    /// A version number that changes whenever the offsets that were read earlier can no longer be used for a failover
-    /// cut, or nil if the partition cannot get a cut at present. See `PartitionCopy.generation`.
+    /// A version number that changes whenever the high watermarks that were read from the source cluster so far can no
+    /// longer be used to compute a failover cut. The value is nil if the partition cannot get a cut at present. See
+    /// `PartitionCopy.generation`.
     let generation: Int64?
     let position: Offset
     /// The offset below which the destination has committed the copied batches.
@@ -25,7 +26,8 @@ package struct CopyProgress {
     /// `__consumer_offsets`.
     private(set) var inputTopics: [ProducerID: Set<Identifier>] = [:]
 
-    /// Creates the progress of a partition of `__consumer_offsets`, which the coordinator reads without storing it.
+    /// Creates the progress for a partition of the source cluster's `__consumer_offsets`. The mirror's coordinator
+    /// reads such a partition, but does not copy its records to a local log.
     package init(_ copy: PartitionCopy, now: Timestamp) {
         (generation, position, committedEnd) = (copy.generation, copy.position, copy.position)
         (maxProducerID, transactions, dataEnd) = (

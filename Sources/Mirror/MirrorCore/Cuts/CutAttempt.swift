@@ -20,8 +20,8 @@ package struct CutAttempt {
     }
 
     struct HighWatermarkReading {
-        /// The producers for which no transaction marker was being written, according to a request between the previous
-        /// reading of the high watermarks and this reading. See `ConsistentCut`.
+        /// The producers for which the source cluster was not writing any transaction marker at one moment between the
+        /// previous reading of the high watermarks and this reading. See `ConsistentCut`.
         let producersWithoutPendingMarkers: Set<ProducerID>
         let highWatermarks: [TopicPartition: Offset]
     }
@@ -39,12 +39,13 @@ package struct CutAttempt {
     private(set) var readings: [HighWatermarkReading] = []
     /// The sequence number of this attempt to find a failover cut. `CutHistory` assigns ascending numbers.
     var number = 0
-    /// True if the requests for the high watermarks were pipelined. Their order of execution then rests on an
-    /// assumption about the network delay to the source cluster's brokers (see `PipelinedReadings`).
+    /// True if the requests for the high watermarks were sent without waiting for the previous responses. The order in
+    /// which the source cluster's brokers executed these requests is then inferred from an assumption about the network
+    /// delay (see `PipelinedReadings`).
     package var assumesLinkDelay = false
-    /// The source's high watermarks from just before all its brokers last confirmed the topology (the partitions and
-    /// their leaders). This attempt relies on that earlier confirmation. The value is nil if the brokers confirm the
-    /// topology again after this attempt has read the high watermarks.
+    /// The source cluster's high watermarks from just before the last topology check. In a topology check, all source
+    /// brokers confirm that the partitions and their leaders are unchanged. The value is set if this attempt relies on
+    /// that earlier check, and is nil if a new check follows after this attempt has read the high watermarks.
     package var confirmedHighWatermarks: [TopicPartition: Offset]?
 
     package init(
@@ -84,8 +85,8 @@ package struct CutAttempt {
                 highWatermarks: highWatermarks))
     }
 
-    /// Returns true if all source brokers must confirm the topology (the partitions and their leaders) after this
-    /// attempt has read the high watermarks.
+    /// Returns true if, after this attempt has read the high watermarks, all source brokers must confirm that the
+    /// partitions and their leaders are unchanged. This confirmation matters for partitions with transactions.
     ///
     /// The result is always true if the mirror lags in a partition, because the records that have not been copied yet
     /// may contain that partition's first transaction.
@@ -98,8 +99,8 @@ package struct CutAttempt {
     }
 
     /// Returns true if a partition may have a transaction that had not ended when the source's brokers last confirmed
-    /// the topology (the partitions and their leaders). Such a transaction may also have written to a new partition, or
-    /// to a new leader.
+    /// the list of partitions and their leaders. Such a transaction may also have written to a new partition or to a
+    /// new leader, whose high watermark this attempt has not read.
     private func hasUnconfirmedTransactions(in partition: TopicPartition, _ copy: CopyProgress)
         -> Bool
     {
@@ -131,14 +132,17 @@ package struct CutAttempt {
 
     /// The result of checking whether a partition has been copied far enough for this attempt to yield a failover cut.
     enum Status {
-        /// The destination has committed the partition's records up to the source cluster's high watermark that this
-        /// attempt read last.
+        /// The destination cluster has copied and committed the partition's records up to the last high watermark that
+        /// this attempt has read from the source cluster.
         case reached
         case behind
-        /// The attempt cannot yield a failover cut for the partition. Either the source partition was unreadable, or
-        /// the copy had not been compared with the source cluster's log when the attempt began. This status also
-        /// applies if the copy has since read an offset gap or has moved to another leader, and if the partition has
-        /// new transactions although the source's brokers have not confirmed the topology after this attempt.
+        /// The attempt cannot yield a failover cut for the partition, for one of these reasons:
+        ///
+        /// - The source partition was unreadable.
+        /// - When the attempt began, the local log had not been compared with the source cluster's log.
+        /// - Since the attempt began, the mirror has read an offset gap, or another leader has taken over the copying.
+        /// - The partition has new transactions, and the source's brokers have not confirmed the list of partitions and
+        ///   their leaders after this attempt.
         case invalid
     }
 
@@ -153,8 +157,8 @@ package struct CutAttempt {
     /// Returns true if a partition has not been copied up to this attempt's high watermark yet, but can still get a
     /// failover cut from this attempt.
     ///
-    /// A nil `generation` does not rule that out. After each reconnection, `generation` is nil until the copy has been
-    /// compared with the source cluster's log, and then returns to its former value.
+    /// The result can be true even while `copy.generation` is nil. After each reconnection, `generation` is nil until
+    /// the local log has been compared with the source cluster's log, and then returns to its former value.
     func isPending(for partition: TopicPartition, _ copy: CopyProgress) -> Bool {
         guard let initial = copies[partition]?.generation, copy.generation ?? initial == initial
         else { return false }

@@ -11,8 +11,8 @@ package import Model
 struct CutGroup {
     /// The topics in the order of their names.
     var topics: [MirroredTopic]
-    /// The single partition of this `CutGroup` if no transactional producer uses the topic. The value is nil if the
-    /// `CutGroup` consists of whole topics that transactions connect.
+    /// The only partition of this `CutGroup`, if no transactional producer uses that partition's topic. The value is
+    /// nil if the `CutGroup` consists of whole topics that transactional producers use.
     var partition: TopicPartition?
     var producers: Set<ProducerID> = []
 
@@ -70,9 +70,9 @@ struct CutGroup {
 }
 
 extension MirroredTopicState {
-    /// True while the mirror makes the initial copy of a topic that already had records, until the topic gets its first
-    /// failover cut. The value is false for a topic that the source cluster has created after the mirror's newest cut,
-    /// because that topic was empty at that cut.
+    /// True if the topic already had records when the mirror began to copy it, and has not received its first failover
+    /// cut yet. The value is false for a topic that was created in the source cluster after the mirror's newest cut,
+    /// because such a topic counts as empty at that cut.
     var isInFirstCopy: Bool { !hasCut && !isInCut }
 }
 

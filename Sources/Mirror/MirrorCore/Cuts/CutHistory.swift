@@ -13,8 +13,9 @@ package import Model
 package struct CutHistory {
     /// The sequence number and the time of the `CutAttempt` from which a partition's newest failover cut was computed.
     struct Completion {
-        /// The sequence number of the last `CutAttempt` whose high watermarks were used for the failover cut. The next
-        /// cut is computed from later attempts, so that it includes every transaction of this cut.
+        /// The sequence number of the last `CutAttempt` whose high watermarks were used for the partition's newest
+        /// failover cut. The next cut is computed only from later attempts, so that the next cut includes every
+        /// transaction that the newest cut includes.
         let number: Int
         /// The time of the partition's failover cut, or nil if the history does not know that time.
         let time: Timestamp?
@@ -30,13 +31,13 @@ package struct CutHistory {
         var failingSince: Instant?
     }
 
-    /// The maximum number of `CutAttempt` values from which one search tries to compute the failover cut of a set of
-    /// partitions. The search tries an older attempt if the newer attempts do not determine a cut.
+    /// The maximum number of `CutAttempt` values that one search for a failover cut tries for a set of partitions. The
+    /// search starts with the newest usable attempt, and tries older attempts only if the newer attempts yield no cut.
     static let startsMax = 6
-    /// The limits on the number of stored attempts to find a failover cut, and on the total number of their partitions
-    /// and group offsets. Beyond these limits, the history drops the attempts that are closest in time to their
-    /// neighbors. A lagging partition then gets new cuts less often. The limits never reduce the history below
-    /// `startsMax + 2` attempts.
+    /// `attemptsMax` limits the number of stored attempts to find a failover cut. `entriesMax` limits the total number
+    /// of partitions and group offsets in these attempts. If a limit is exceeded, the history drops the attempts that
+    /// are closest in time to their neighbors. A lagging partition then gets new cuts less often. The limits never
+    /// reduce the history below `startsMax + 2` attempts.
     package static let attemptsMax = 300
     private static let entriesMax = 250_000
 
@@ -79,8 +80,8 @@ package struct CutHistory {
         attempts.removeFirst(max(0, (firstPending ?? attempts.count - 1) - Self.startsMax))
         let fitting = Self.entriesMax / max(attempt.entryCount, 1)
         while attempts.count > max(min(fitting, Self.attemptsMax), Self.startsMax + 2) {
-            // Never drop the newest attempts. If one attempt does not determine a failover cut, the search also needs
-            // the high watermarks that were read shortly after that attempt.
+            // Never drop the newest `startsMax` attempts. If the high watermarks of one attempt are not enough to
+            // compute a failover cut, the computation also needs the attempts that followed shortly afterwards.
             let spans = (1..<attempts.count - Self.startsMax).map {
                 (index: $0, span: attempts[$0 + 1].time - attempts[$0 - 1].time)
             }

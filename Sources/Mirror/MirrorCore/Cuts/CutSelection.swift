@@ -45,8 +45,8 @@ package struct CutSelection {
     private var producers: [TopicPartition: Set<ProducerID>] = [:]
     private var partitionWithUnknownProducers: TopicPartition?
     private var found = MirrorCut()
-    /// The results for each `CutAttempt` that has yielded a failover cut, keyed by the attempt's index in the history.
-    /// A result lists the partitions that have got a cut. It also lists the transactions in `__consumer_offsets` that
+    /// The results of each `CutAttempt` that has yielded a failover cut, keyed by the attempt's index in the history. A
+    /// result lists the partitions whose cuts come from that attempt, and the transactions in `__consumer_offsets` that
     /// these cuts include.
     private var completed:
         [Int: (
@@ -119,8 +119,8 @@ package struct CutSelection {
             for id in ids { connected[id, default: []].insert(partition.topic) }
         }
         for copy in progress.values { connected.merge(copy.inputTopics) { $0.union($1) } }
-        // The group coordinators do not reveal which producer has committed an offset, so any producer may have
-        // consumed any topic that has group offsets.
+        // Group offsets that were fetched from the group coordinators do not show which transactional producer has
+        // committed them. Assume that every such producer has committed offsets for every topic that has group offsets.
         if case .fetched(let offsets) = newest.groupOffsets {
             let inputs = Set(offsets.keys.map(\.partition.topic))
             connected = connected.mapValues { $0.union(inputs) }
@@ -128,7 +128,8 @@ package struct CutSelection {
         return connected
     }
 
-    /// Finds the partitions in which an unknown producer may have written records that have not been copied yet.
+    /// Finds the source partitions whose transactional producers are not all known, because the partitions have records
+    /// that the mirror has not copied yet. The mirror must send DescribeProducers requests for these partitions.
     private mutating func findUnknownProducers(at newest: CutAttempt, now: Instant) {
         let states = Dictionary(topics.map { ($0.name, $0.state) }) { $1 }
         partitionsToDescribe = newest.sourcePartitions.filter { partition in
@@ -141,8 +142,9 @@ package struct CutSelection {
             guard let since = description?.failingSince, now - since >= Self.unreadableGracePeriod
             else { return true }
             guard let state = states[partition.topic], state.phase != .paused else { return false }
-            // The partition has been unreadable for too long, so rely on its last known producers. That is not possible
-            // for a new topic, or for a topic with transactions whose producers were never known.
+            // The partition has been unreadable for longer than the grace period, so assume that it has only its last
+            // known producers. The producers still count as unknown if the topic is new, or if the topic has
+            // transactions and the partition's producers were never read.
             let isNew = !state.hasCut && !state.isInFirstCopy
             return isNew
                 || state.hasTransactions && progress[partition] == nil
@@ -183,8 +185,9 @@ package struct CutSelection {
         let last = members.compactMap { history.completions[$0.key]?.number }.max() ?? 0
         let offsetsPartitions = group.producers.isEmpty ? [] : offsetsPartitions(of: group)
         var obstacle: Obstacle?
-        // The range of consecutive attempts for which the mirror has copied the partitions up to the high watermarks. A
-        // failover cut from the first of these attempts also uses the high watermarks of the later attempts.
+        // The indexes of consecutive attempts whose high watermarks the mirror has reached in all `partitions`. A
+        // failover cut that is computed from the first of these attempts also uses the high watermarks of the later
+        // attempts.
         var window: (indexes: Range<Int>, partitions: [TopicPartition])?
         var startCount = 0
         for (index, attempt) in history.attempts.enumerated().reversed() {
@@ -206,8 +209,9 @@ package struct CutSelection {
             (window, startCount) = ((indexes, partitions), startCount + 1)
             if let undecided = addCut(of: partitions, attempts: indexes, producers: group.producers)
             {
-                // These high watermarks do not determine a cut. If this is the newest attempt that the mirror has
-                // caught up with, report this reason instead of the mirror's lag behind a later attempt.
+                // No cut can be computed from these high watermarks. If this attempt is the newest attempt whose high
+                // watermarks the mirror has reached, report why this attempt has failed. That reason replaces the
+                // earlier reason that the mirror has not reached the high watermarks of a later attempt.
                 if startCount == 1 { obstacle = undecided }
                 continue
             }
@@ -257,8 +261,8 @@ package struct CutSelection {
             case .invalid: return .invalid(partition)
             }
         }
-        // The first high watermark must not be below the stored failover cut, because the destination's leaders forget
-        // the transactions that ended below that cut.
+        // The first high watermark that the attempt has read for a partition must not be below the partition's stored
+        // failover cut, because the destination's leaders no longer track the transactions that ended below that cut.
         return members.first { attempt.readings[0].highWatermarks[$0.name] ?? .none < $0.storedEnd }
             .map { .belowStoredCut($0.name) }
     }
@@ -281,8 +285,8 @@ package struct CutSelection {
                 return .invalid(partition)
             }
         }
-        // Ignore the transactions that ended before the first attempt began, or that begin after the last high
-        // watermark. These transactions cannot affect the failover cut.
+        // Ignore the transactions that ended before the first of the attempts at `indexes` began, or that begin after
+        // the last high watermark of these attempts. Such transactions cannot affect the failover cut.
         let logs = partitions.map { partition in
             let start =
                 attempt.snapshots[partition]?.position

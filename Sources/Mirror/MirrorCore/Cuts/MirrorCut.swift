@@ -13,22 +13,23 @@ package struct MirrorCut {
     package var times: [Identifier: Timestamp] = [:]
     /// The offsets that the source cluster's consumer groups had committed in `partitions` at the failover cut.
     package var groupOffsets: [GroupPartition: GroupOffset] = [:]
-    /// True if the group offsets come from `__consumer_offsets`. Offsets from the group coordinators can be older than
-    /// the failover cut.
+    /// True if the group offsets were read from `__consumer_offsets`, so that they match the failover cut exactly.
+    /// False if they were fetched from the group coordinators, in which case they can be older than the cut.
     package var hasExactOffsets = true
     /// True if a partition of `__consumer_offsets` could not be read, so that some groups are missing or outdated.
     package var lacksGroups = false
     /// The topics to which a transactional producer has written.
     package var transactionalTopics: Set<Identifier> = []
-    /// The topics that share a transactional producer with `partitions`, but that have no new failover cut.
+    /// The topics that get no new failover cut, although they share a transactional producer with a topic that gets a
+    /// new cut.
     package var omittedTopics: Set<Identifier> = []
     /// The topics whose new failover cuts cannot be proven to include only whole transactions, with the reasons.
     package var uncertainties: [Identifier: String] = [:]
     package var maxProducerID: Int64 = -1
     /// The partitions in which a transaction is open at the end of the failover cut.
     var partitionsWithOpenTransactions: Set<TopicPartition> = []
-    /// The end offset of the last copied data batch, for each partition whose failover cut comes from the newest
-    /// `CutAttempt`. That offset can lie beyond the cut.
+    /// The end offset of the last data batch that the mirror has copied, for each partition whose failover cut was
+    /// computed from the newest `CutAttempt`. This end offset can be higher than the partition's failover cut.
     package var dataEnds: [TopicPartition: Offset] = [:]
     /// For each partition, the sequence number and the time of the `CutAttempt` from which its failover cut was
     /// computed.

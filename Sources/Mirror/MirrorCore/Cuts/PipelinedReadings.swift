@@ -36,16 +36,17 @@ package struct PipelinedReadings {
     private struct Step {
         let reading: Reading
         let sent: Instant
-        /// The time of the last broker's response.
+        /// The time at which the last of the source brokers has responded to this step's requests.
         let received: Instant
     }
 
-    /// The number of readings in one attempt to find a failover cut. The readings alternate between the high watermarks
-    /// and the producers' transaction states. The first and the last reading are of the high watermarks.
+    /// The number of pipelined queries (readings) of the source cluster in one attempt to find failover offsets. The
+    /// readings alternate between the high watermarks and the producers' transaction states. Both the first and the
+    /// last reading fetch the high watermarks.
     package static let readingCount = 9
     package static let spacing = Duration.milliseconds(25)
-    /// The minimum round-trip time at which pipelining the requests is useful. On a faster link, requests that wait
-    /// for the previous response are already close enough together.
+    /// The minimum round-trip time to the source cluster at which pipelining the requests is useful. With a shorter
+    /// round trip, sequential requests already read the high watermarks at sufficiently short intervals.
     package static let roundTripMin = Duration.milliseconds(30)
     private static let margin = Duration.milliseconds(10)
 
@@ -67,9 +68,9 @@ package struct PipelinedReadings {
             && zip(sorted, sorted.dropFirst()).contains { $0.received > $1.sent }
     }
 
-    /// Returns the readings of the high watermarks that the source cluster has provably executed one after the other.
-    /// Each element also lists the producers that had no transaction marker in flight, according to a request between
-    /// the previous reading and this reading.
+    /// Returns the high watermarks from those requests that the source cluster has provably executed one after the
+    /// other, in that order. Each element also lists the producers that had no transaction marker in flight at some
+    /// time between the previous element's request and this element's request.
     package func orderedReadings(shortestRoundTrip: Duration)
         -> [(
             highWatermarks: [TopicPartition: Offset],

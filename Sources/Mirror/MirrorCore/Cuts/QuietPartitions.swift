@@ -8,10 +8,10 @@ package import Model
 /// An incremental fetch is cheap for unchanged partitions, because its request and its response omit them. For a
 /// changed partition, however, the response also contains a record batch.
 package struct QuietPartitions {
-    /// The time after a change of its high watermark at which a partition becomes quiet.
+    /// A partition counts as quiet once its high watermark has not changed for this long.
     private static let quietPeriod = Duration.seconds(5)
-    /// The time after a failed fetch during which the mirror reads the offsets of all partitions with ListOffsets. If
-    /// the source cluster throttles the mirror's fetches, only a few searches for a failover cut are therefore delayed.
+    /// After a failed fetch, the mirror reads the offsets of all partitions with ListOffsets instead of Fetch for this
+    /// long. A source cluster that throttles the mirror's fetches therefore delays only a few of these offset queries.
     private static let failureBackoff = Duration.seconds(30)
 
     private struct Entry {
@@ -25,10 +25,11 @@ package struct QuietPartitions {
 
     package init() {}
 
-    /// Returns the offset at which a quiet partition must be fetched, or nil if the partition needs ListOffsets.
+    /// Returns the offset for a Fetch request that reads the high watermark of a *quiet* partition, which is a
+    /// partition without recent writes. Returns nil if the high watermark must be read with ListOffsets instead.
     ///
     /// A new leader can return an outdated high watermark in a Fetch response, but not in a ListOffsets response
-    /// (KIP-207). The first reading in each leader epoch therefore uses ListOffsets.
+    /// (KIP-207). The first request in each leader epoch is therefore ListOffsets.
     package func fetchOffset(
         of partition: TopicPartition, in topology: ClusterTopology, now: Instant
     ) -> Offset? {

@@ -16,8 +16,8 @@ package struct SwitchProgress {
     /// The time for which the source cluster's topics must have been read-only before the mirror reads their final log
     /// end offsets. A Kafka broker reports a new config shortly before its logs apply that config.
     private static let fencePropagationDelay = Duration.seconds(1)
-    /// The time without a new record after which a planned failover assumes that the producers have stopped. This time
-    /// applies if a source topic was not made read-only.
+    /// If a planned failover could not make a source topic read-only, it assumes that the producers have stopped once
+    /// no new record has arrived for this long.
     private static let quietTime = Duration.seconds(5)
 
     /// The time since which the source topics of the planned failover have been *quiet*: read-only, and without a new
@@ -30,7 +30,8 @@ package struct SwitchProgress {
 
     /// The source cluster's high watermark of each partition when the planned failover (`--switch`) began.
     private var initialEnds: [TopicPartition: Offset] = [:]
-    /// The partitions in which all transactions that began below `initialEnds` have ended.
+    /// The partitions in which all transactions that were open at the start of the planned failover have ended. Such
+    /// transactions began below the offsets in `initialEnds`.
     private var drainedPartitions: Set<TopicPartition> = []
 
     package init() {}
@@ -54,7 +55,8 @@ package struct SwitchProgress {
         }
     }
 
-    /// Records whether all source brokers have reported the read-only configs of the topics that need these configs.
+    /// Updates the state after a check of the source cluster's topic configs. `isFenced` is true if every topic that
+    /// the planned failover must make read-only is read-only on all source brokers.
     package mutating func receive(isFenced: Bool, now: Instant) {
         if isFenced {
             quietSince = quietSince ?? now

@@ -12,8 +12,8 @@ package struct TopologyCache {
     /// The interval between two Metadata requests to a single source broker grows by this time for each partition of
     /// the source cluster.
     private static let pollIntervalPerPartition = Duration.milliseconds(5)
-    /// The interval between two rounds of Metadata requests to all source brokers grows by this time for each partition
-    /// of the source cluster, up to `confirmationIntervalMax`.
+    /// The mirror confirms its cached metadata by sending Metadata requests to all source brokers. The interval between
+    /// two confirmations grows by this time for each source partition, up to `confirmationIntervalMax`.
     private static let confirmationIntervalPerPartition = Duration.milliseconds(2)
     private static let confirmationIntervalMax = Duration.seconds(2)
 
@@ -23,8 +23,9 @@ package struct TopologyCache {
         /// `topology`.
         let highWatermarks: [TopicPartition: Offset]
         let time: Instant
-        /// The consumer group offsets that the mirror had fetched from the group coordinators before all source brokers
-        /// returned `topology`. The value is nil if the mirror reads `__consumer_offsets` instead.
+        /// The consumer group offsets that the mirror fetched from the group coordinators just before it confirmed
+        /// `topology` with all source brokers. The value is nil if the mirror reads the group offsets from
+        /// `__consumer_offsets` instead.
         let fetchedOffsets: [GroupPartition: GroupOffset]?
     }
 
@@ -44,9 +45,9 @@ package struct TopologyCache {
     /// Returns true if the mirror can use the consumer group offsets of `attempt` without requesting the metadata from
     /// all source brokers again.
     ///
-    /// A group coordinator's response does not show whether a transaction has committed an offset. If the fetched
-    /// offsets have changed, a transaction may therefore have written its output to a new partition that the cached
-    /// metadata lacks.
+    /// The result is false if the offsets that were fetched from the group coordinators have changed. A transaction may
+    /// have committed the new offsets, which an OffsetFetch response does not show. That transaction may also have
+    /// written to a new partition that the cached metadata lacks.
     package func covers(_ attempt: CutAttempt) -> Bool {
         attempt.fetchedOffsets == nil || attempt.fetchedOffsets == confirmation?.fetchedOffsets
     }
@@ -70,7 +71,8 @@ package struct TopologyCache {
         (readTime, self.partitionCount) = (now, partitionCount)
     }
 
-    /// Records that all source brokers have returned `topology` after `attempt` had last read the high watermarks.
+    /// Caches `topology` as confirmed by all source brokers. The brokers must have returned `topology` after `attempt`
+    /// had read its last high watermarks.
     package mutating func recordConfirmation(
         of topology: ClusterTopology, after attempt: CutAttempt, now: Instant
     ) {

@@ -3,13 +3,14 @@ package import InternalRecords
 package import Metadata
 package import Model
 
-/// The offsets at which a `--stop` command ends its topics, and the description of that failover (decision 0501).
+/// The plan of a failover with `--stop`: the offsets at which the failover ends each log, and a description for the
+/// operator (decision 0501).
 ///
-/// A topic without transactions ends at the end of its copy. A topic with transactions ends at its failover cut, which
-/// splits no transaction, unless the operator chooses to keep all copied records.
+/// A topic without transactions keeps all copied records. A topic with transactions is truncated to its failover cut,
+/// which is a set of end offsets that splits no transaction, unless the operator chooses to keep all copied records.
 package struct FailoverPlan {
-    /// A failover may remove copied records from the logs. If these records were written over a longer period than this
-    /// limit, removing them requires the option `--exact`.
+    /// A failover may remove the newest copied records from the logs so that no transaction is split. If these records
+    /// cover more than this period of time, the operator must confirm their removal with `--exact`.
     static let discardedPeriodMax = Duration.seconds(5)
     /// The maximum number of topics in the failover's summary, and the maximum number of partitions that the summary
     /// lists for one producer.
@@ -20,12 +21,12 @@ package struct FailoverPlan {
     /// A partition whose leader has not reported its progress, or nil if all leaders have reported. Such a partition
     /// can keep only the records up to its stored failover cut.
     package private(set) var unreportedPartition: TopicPartition?
-    /// The topics that are known or assumed to lack records of the source cluster. Either a leader has seen a source
-    /// offset beyond its log, or the initial copy has begun and is not known to have caught up.
+    /// The topics that are known or assumed to lack records of the source cluster. A topic is known to lag if a
+    /// partition leader has seen a source end offset beyond its own log end offset. A topic is assumed to lag if its
+    /// initial copy has begun and is not known to have caught up.
     private(set) var laggingTopics: Set<TopicID> = []
-    /// A warning for each topic that has been copied only up to a time before the mirror read another topic's group
-    /// offsets. An application that consumes the other topic and writes to this topic can lose its latest output in the
-    /// failover.
+    /// A warning for each topic whose copy is older than the copied group offsets of another topic. If an application
+    /// consumes the other topic and writes to the older topic, the failover can lose the application's latest output.
     private var olderCopies: [String] = []
     private let choice: FailoverChoice
     /// For each topic with transactions, the number of copied offsets beyond the failover cut. `period` is the time
@@ -37,7 +38,8 @@ package struct FailoverPlan {
 
     /// Plans the failover of the `selected` topics.
     ///
-    /// - Parameter progress: The leaders' reports, including their transactions and timestamp spans.
+    /// - Parameter progress: The progress reports of the partition leaders. The reports must include the transactions
+    ///   and the time ranges of the records' timestamps.
     package init(
         of selected: [MirroredTopic], by planner: MirrorPlanner, choice: FailoverChoice,
         progress: MirrorProgress, localTime: Timestamp
@@ -48,15 +50,17 @@ package struct FailoverPlan {
             guard state.hasCut else { return nil }
             return state.isInCut ? clock.cutTime : Timestamp(state.cutTimeMs)
         }
-        // The topics that have group offsets, with the times at which these offsets were read.
+        // The mirrored topics for which committed consumer group offsets are stored, each with the time at which these
+        // offsets were read from the source cluster.
         let inputs = planner.mirror.topics.compactMap { topic -> (Identifier, Timestamp)? in
             let hasGroups = !planner.image.mirroredGroupOffsets(of: topic.id).groups.isEmpty
             return hasGroups ? time(ofCut: topic.state).map { (topic.name, $0) } : nil
         }
         for var topic in selected {
             let state = topic.state
-            // Plan no new end offsets for a topic that has already failed over, or whose failback has not truncated the
-            // log yet. Before that truncation, the log's records differ from those of the source cluster.
+            // Plan no new end offsets for a topic that has already failed over. Also skip a topic whose failback has
+            // not truncated the log yet, because that log still has records that differ from the source cluster's
+            // records.
             if !state.phase.isDetached, state.phase != .logTruncation,
                 !state.partitions.contains(where: \.keepsOwnRecords)
             {
@@ -82,9 +86,9 @@ package struct FailoverPlan {
         }) {
             unreportedPartition = unreportedPartition ?? missing
         }
-        // A leader lacks the source cluster's end offset (`sourceEndOffset` is negative) if the topic is paused or has
-        // failed, or if the source has been unreachable since the leader's election. In that case, assume that an
-        // initial copy that has begun is lagging.
+        // A leader reports a negative `sourceEndOffset` if the source cluster's end offset is unknown. That happens if
+        // the topic is paused or has failed, or if the source has been unreachable since the leader's election. If the
+        // topic's initial copy has begun but not finished, assume in that case that the topic lags.
         let isFirstCopy =
             topic.state.isInFirstCopy
             && topic.state.partitions.allSatisfy { $0.sharedEndOffset == 0 }
@@ -98,21 +102,21 @@ package struct FailoverPlan {
             recordExcess(of: topic, reports, cutTime: cutTime, now: now)
             guard choice == .keepCopied else { return }
         } else if topic.name.isRepartitionTopic {
-            // End a repartition topic at its failover cut. Kafka Streams writes the later records again, starting from
-            // the group offsets of the cut. The mirror may also have skipped records beyond the cut, because Kafka
-            // Streams deletes the records that it has processed.
+            // A Kafka Streams repartition topic keeps no records beyond its failover cut. Kafka Streams produces these
+            // records again, because it resumes from the group offsets that were stored with the cut. The copy may also
+            // have gaps beyond the cut, because Kafka Streams deletes the records that it has processed.
             return
         }
         for report in reports {
             var cut = topic.state.partitions[Int(report.index)]
-            // With `--keep-copied`, end at the log end offset, because the producer state in the leader's report covers
-            // the log up to that offset. Otherwise, end at the high watermark, which is safer because every replica
-            // that can become the leader has reached it.
+            // With `--keep-copied`, the failover keeps all records up to the log end offset, because the producer state
+            // in the leader's report covers the log up to that offset. Otherwise, the failover keeps the records up to
+            // the high watermark, which is safer because every possible new leader has these records.
             let end = choice == .keepCopied ? report.logEndOffset : report.highWatermark
             guard end > cut.endOffset else { continue }
-            // The failover commits the open transactions of `committedProducerIDs`. If such a transaction already ends
-            // in the records that are kept beyond the failover cut, remove its producer from that list. The failover
-            // must abort the producer's next transaction instead of committing it.
+            // The failover commits the open transaction of each producer in `committedProducerIDs`. Remove a producer
+            // from that list if its transaction already ends in the additional records up to `end`. Any transaction
+            // that this producer has open at `end` is a later transaction, which the failover must abort.
             let stillOpen = report.producers.filter {
                 (0..<cut.endOffset).contains($0.openTransactionOffset)
             }
@@ -137,9 +141,9 @@ package struct FailoverPlan {
         return Timestamp(now.rawValue - lag)
     }
 
-    /// Adds a warning if `topic` has been copied only up to a time before the mirror read the group offsets of a topic
-    /// in `inputs`. An application may consume that input topic and write to `topic`, so a failover could lose its
-    /// latest output. The mirror cannot detect such a dependency unless the application uses transactions.
+    /// Adds a warning if the copy of `topic` is older than the copied group offsets of a topic in `inputs`. If an
+    /// application consumes that input topic and writes to `topic`, a failover could lose the application's latest
+    /// output. The mirror cannot detect whether such an application exists, unless the application uses transactions.
     private mutating func compare(
         output topic: Identifier, copiedUntil copyTime: Timestamp,
         with inputs: [(name: Identifier, time: Timestamp)]
@@ -153,8 +157,8 @@ package struct FailoverPlan {
         )
     }
 
-    /// Records how many offsets, and which transactions, a failover with `--exact` would remove from a topic with
-    /// transactions.
+    /// Counts the offsets and collects the transactions that a failover with `--exact` would remove from the logs of a
+    /// topic that has transactions. The failover's summary reports both to the operator.
     private mutating func recordExcess(
         of topic: MirroredTopic, _ reports: [ClusterMirrorReport.Partition], cutTime: Timestamp?,
         now: Timestamp
@@ -190,10 +194,12 @@ package struct FailoverPlan {
 
     // MARK: Descriptions
 
-    /// The warnings about applications without transactions, whose group offsets can be ahead of their output.
+    /// The warnings about applications that do not use transactions. After the failover, the committed offsets of such
+    /// an application can show input records as processed although the output records were not copied.
     package var warnings: [String] { Self.limited(olderCopies) }
 
-    /// The reason why the failover needs the operator's choice, with both choices, or nil if the failover may proceed.
+    /// The message that asks the operator to repeat the command with either `--exact` or `--keep-copied`, and that
+    /// explains why this choice is needed. The value is nil if the failover may proceed.
     package var rejection: String? {
         guard choice == .automatic else { return nil }
         let cause: String

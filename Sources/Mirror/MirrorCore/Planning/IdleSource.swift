@@ -14,9 +14,12 @@ package struct IdleSource {
     private let partitions: Set<TopicPartition>
     private let groupOffsets: [GroupPartition: GroupOffset]
 
-    /// Records the state of the source cluster at a failover cut. Returns nil unless the cut covers all copied
-    /// partitions at the newest high watermarks, has all group offsets, and is known to split no transaction. Also
-    /// returns nil during a planned failover.
+    /// Saves the state of the source cluster at `cut`, the offsets at which a failover would end the logs. Returns nil
+    /// during a planned failover. Also returns nil unless all of the following hold:
+    ///
+    /// - The cut reaches the newest high watermark of every copied partition.
+    /// - The cut has the offsets of all consumer groups.
+    /// - The cut is known to split no transaction.
     ///
     /// - Parameter topics: All topics of the mirror.
     package init?(at cut: MirrorCut, of topics: [MirroredTopic], in topology: ClusterTopology) {

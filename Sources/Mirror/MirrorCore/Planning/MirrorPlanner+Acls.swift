@@ -3,18 +3,20 @@ package import InternalRecords
 internal import Metadata
 package import Model
 
-/// The decisions about which of the source cluster's ACLs the mirror copies or removes (docs/design/mirror.md).
+/// The methods that decide which of the source cluster's ACLs the mirror copies, and which ACLs it removes from this
+/// cluster (docs/design/mirror.md).
 ///
-/// The applications of a topic that has failed over use this cluster, so the source's ACLs no longer control their
-/// access. The mirror removes no ACL that concerns such a topic, and creates no ACL that concerns only such topics.
+/// After a topic has failed over, its applications use this cluster, so the source's ACLs no longer control their
+/// access. The mirror therefore never removes an ACL that concerns such a topic. It also does not copy an ACL that
+/// concerns only topics that have failed over.
 extension MirrorPlanner {
     /// Returns the source cluster's ACLs that the mirror copies. These are the ACLs that can match a selected topic, a
     /// selected group or a transactional ID, and the DENY rules that restrict a copied ALLOW rule. A selected topic
     /// need not exist yet.
     package func relevantAcls(among acls: [ClusterMirrorChange.Acl]) -> [ClusterMirrorChange.Acl] {
         let scopes = AclScopes(of: mirror, in: image)
-        // Only a wildcard or prefixed ALLOW rule can also grant access to a resource that the mirror does not select.
-        // The DENY rules that restrict such a rule must be copied too.
+        // A copied ALLOW rule with a wildcard or a prefix can also grant access to resources that the mirror does not
+        // select. The mirror must therefore also copy the DENY rules that restrict such an ALLOW rule.
         let patterns = acls.filter { $0.isAllow && $0.isPattern && isRelevant($0, scopes) }
         return acls.filter { acl in
             isRelevant(acl, scopes)
@@ -91,8 +93,8 @@ extension MirrorPlanner {
         let scope: AclScope
         /// True if this mirror has created the ACL.
         let isCopied: Bool
-        /// True if this mirror is a failback, and the source cluster has deleted the ACL since the earlier failover. At
-        /// that failover, the topic moved from this cluster to the current source, and the current source still had the
+        /// True if this mirror is a failback, and the source cluster has deleted the ACL since the topic failed over to
+        /// that cluster. The ACL hashes that the source cluster stored during that failover show that it once had the
         /// ACL.
         let isRevoked: Bool
         /// True if the ACL is a DENY rule that overlaps with an ALLOW rule that the mirror has copied and does not
@@ -117,8 +119,8 @@ extension MirrorPlanner {
         image.forEachAcl { id, rule in
             guard !source.contains(rule) else { return }
             let acl = ClusterMirrorChange.Acl(rule)
-            // `acls` contains only the source ACLs that are relevant to the mirror. If an irrelevant ACL is missing
-            // from `acls`, the source cluster may therefore still have that ACL.
+            // Only an ACL that is relevant to the mirror can count as deleted in the source cluster. `acls` omits the
+            // source's irrelevant ACLs, so the absence of such an ACL proves nothing.
             let isRevoked = hashes.contains(acl.stableHash) && isRelevant(acl, scopes)
             found.append(
                 LocalAcl(
@@ -136,8 +138,8 @@ extension MirrorPlanner {
 
     // MARK: Failbacks
 
-    /// The largest number of ACL hashes in the states of all topics of a mirror. The limit keeps the change that
-    /// finishes a failover far below the size limit of the metadata log.
+    /// The maximum total number of ACL hashes that a failover stores for all topics of a mirror. The limit keeps the
+    /// metadata change that finishes the failover far below the size limit of the metadata log.
     private static let aclHashesMax = 50_000
 
     /// Returns, for each of `topics`, the hashes of this cluster's ACLs that concern the topic (docs/design/mirror.md).
@@ -173,8 +175,8 @@ extension MirrorPlanner {
         return result
     }
 
-    /// Returns the hashes of the ACLs that the source cluster had when it took over the topics from this cluster in an
-    /// earlier failover. The result is empty unless this mirror is a failback.
+    /// Returns the hashes of the ACLs that the source cluster had when the topics failed over from this cluster to that
+    /// cluster. The result is empty unless this mirror is a failback, which copies these topics back to this cluster.
     private func failoverAclHashes(in configs: [Identifier: SourceTopicConfigs]) -> Set<Int64> {
         Set(
             mirror.topics.flatMap { topic -> [Int64] in
@@ -196,9 +198,9 @@ private struct AclScope: OptionSet {
     static let unmirrored = AclScope(rawValue: 4)
 }
 
-/// A lookup table that determines whether an ACL concerns mirrored topics, topics that have failed over, or other
-/// topics. A topic ACL concerns the topics that it matches. Any other ACL concerns the topics for which its principal
-/// has an ACL in this cluster.
+/// A lookup table that determines whether an ACL concerns mirrored topics, topics that have failed over, or topics
+/// outside the mirror. A topic ACL concerns the topics that it matches. An ACL on another resource type, such as a
+/// group, concerns the topics on which the same principal has a topic ACL in this cluster.
 private struct AclScopes {
     static let anyPrincipal: Identifier = "User:*"
 

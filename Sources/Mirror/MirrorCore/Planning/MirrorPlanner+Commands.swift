@@ -74,9 +74,10 @@ extension MirrorPlanner {
             + "and a selected topic can be incomplete."
     }
 
-    /// Throws if a planned failover (`--switch`) would be incomplete. That is the case if the command selects a source
-    /// topic that the mirror should copy but does not have. It is also the case if a failback has found a selected
-    /// topic that only this cluster has.
+    /// Throws if a planned failover (`--switch`) would be incomplete, which happens in two cases:
+    ///
+    /// - The command selects a source topic that matches the mirror's patterns but is not mirrored.
+    /// - The mirror is a failback, and one of its selected topics exists only in this cluster (`leftoverTopics`).
     package func checkSwitch(_ command: ClusterMirrorCommand, sourceTopics: [Identifier])
         throws(MirrorError)
     {
@@ -135,8 +136,9 @@ extension MirrorPlanner {
         state.isInFirstCopy && mirror.cutTime ?? .none > mirror.cutTime(of: state)
     }
 
-    /// Returns a warning if the mirror's newest failover cut omits one of `topics`. After a failover, a transaction
-    /// that spans the omitted topic and another topic can be incomplete.
+    /// Returns a warning if one of `topics` is missing from the mirror's newest failover cut (the offsets at which a
+    /// failover would end the logs). After a failover, a transaction that wrote to both the missing topic and another
+    /// topic can be incomplete.
     func omission(among topics: [MirroredTopic]) -> String? {
         let omitted = topics.filter {
             !$0.state.phase.isDetached && ($0.state.isOmitted || isLeftBehindInFirstCopy($0.state))
@@ -148,10 +150,10 @@ extension MirrorPlanner {
             + "failover, a transaction that spans an omitted topic and another topic can be incomplete."
     }
 
-    /// Returns a warning if one of `topics` has a much older failover cut than the mirror's newest cut. After a
-    /// failover, that topic may lack an application's output, although the application's group offsets are already past
-    /// the input. The mirror can detect which topics an application links in this way only if the application uses
-    /// transactions.
+    /// Returns a warning if the failover cut of one of `topics` (the offsets at which a failover would end its logs) is
+    /// much older than the mirror's newest cut. After a failover, that topic may lack an application's output records,
+    /// although the application's committed offsets show the input records as processed. The mirror can detect that two
+    /// topics are an application's input and output only if the application uses transactions.
     package func olderCut(among topics: [MirroredTopic]) -> String? {
         let times = topics.filter { !$0.state.phase.isDetached && $0.state.hasCut }
             .map { (topic: $0.name, time: mirror.cutTime(of: $0.state)) }
@@ -164,7 +166,8 @@ extension MirrorPlanner {
             + "are past the input."
     }
 
-    /// Returns the reason why the failover of a topic is incomplete, or an empty string if it is complete.
+    /// Returns a message that explains which data `topic` lacks after its failover, or an empty string if the topic
+    /// lacks nothing.
     private func failure(ofStopping topic: MirroredTopic, _ plan: FailoverPlan) -> String {
         let state = topic.state
         guard !state.partitions.contains(where: \.keepsOwnRecords) else {
@@ -195,8 +198,8 @@ extension MirrorPlanner {
         return "The mirror had stopped copying the topic before the failover. \(state.failure)"
     }
 
-    /// Returns the lines that `--stop` prints after the description of its `FailoverPlan`. A dry run also names a topic
-    /// whose failover would be incomplete because that topic is not being copied.
+    /// Returns the lines that `--stop` prints after the description of its `FailoverPlan`. In a dry run, the lines also
+    /// name the first paused or failed topic, whose failover would lack the source cluster's newer records.
     package func notes(aboutFailoverOf topics: [MirroredTopic], isDryRun: Bool) -> [String] {
         let incomplete = topics.compactMap { topic in
             Self.reason(forNotCopying: topic.state).map {
@@ -218,7 +221,8 @@ extension MirrorPlanner {
         [movedGroups(of: topics)].compactMap { $0 } + unfencingInstructions(for: fenced)
     }
 
-    /// Returns the line that names the groups whose offsets a failover of `topics` commits, or nil if there are none.
+    /// Returns a message that names the consumer groups that continue at the source cluster's committed offsets after a
+    /// failover of `topics`. Returns nil if there are no such groups.
     private func movedGroups(of topics: [MirroredTopic]) -> String? {
         let groups = Set(
             topics.flatMap { image.mirroredGroupOffsets(of: $0.id).groups.map(\.groupID) })
@@ -249,8 +253,8 @@ extension MirrorPlanner {
     {
         let changes = plan.topics.filter { !$0.state.phase.isDetached }.map { topic in
             var stopping = topic
-            // A negative `cutTimeMs` records that the topic fails over during its initial copy, and keeps no copied
-            // record. See `hasFailedOverUncopied`.
+            // Set `cutTimeMs` to -1 to mark a topic that fails over during its initial copy and keeps none of the
+            // copied records. See `hasFailedOverUncopied`.
             if topic.state.isInFirstCopy,
                 topic.state.partitions.allSatisfy({ $0.endOffset == 0 && $0.sharedEndOffset == 0 })
             {

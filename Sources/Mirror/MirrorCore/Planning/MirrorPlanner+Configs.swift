@@ -40,10 +40,10 @@ extension MirrorPlanner {
         return inherited.setting.kind.canonical(value) != inherited.value
     }
 
-    /// Returns the compacted topics in `cut`, which is a metadata change that stores new failover cuts. A new cut
+    /// Returns the compacted topics in `cut`, which is a metadata change that stores new failover offsets. The change
     /// allows this cluster to compact further records, and that compaction must use the source cluster's current
     /// settings. The caller must therefore read the source's `compactionConfigs` of these topics after it has read the
-    /// high watermarks for the cut.
+    /// high watermarks on which `cut` is based.
     package func compactedTopics(in cut: ClusterMirrorChange) -> [Identifier] {
         cut.topics.map(\.name).filter { name in
             let overrides = image.dictionary(of: ConfigResource(.topic, name))
@@ -53,9 +53,9 @@ extension MirrorPlanner {
         }
     }
 
-    /// Adds the source cluster's topic configs to a metadata change that stores new failover cuts. Without these
-    /// configs, this cluster could compact a record under a policy that the source had already replaced when the record
-    /// was written.
+    /// Adds the source cluster's topic configs to `cut`, a metadata change that stores new failover offsets and so
+    /// allows this cluster to compact further records. Without these configs, this cluster could compact a record under
+    /// an old cleanup policy that the source had replaced before the record was written.
     package func cut(
         _ cut: ClusterMirrorChange, applying configs: [Identifier: SourceTopicConfigs]
     ) -> ClusterMirrorChange {

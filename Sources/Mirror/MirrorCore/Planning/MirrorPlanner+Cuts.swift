@@ -38,8 +38,8 @@ extension MirrorPlanner {
                 (state.hasCut, state.isInCut) = (true, time == newest)
                 if finishesSwitch, state.phase == .switching {
                     (state.phase, state.isInCut, state.wasSwitched) = (.stopping, false, true)
-                    // The final failover cut of a planned failover has all records of the source cluster, so it cannot
-                    // split a transaction.
+                    // A planned failover keeps all records of the source cluster, so it cannot split a transaction.
+                    // Clear any earlier warning about a split transaction.
                     state.uncertainty = ""
                     detached.append(topic)
                 }
@@ -114,8 +114,8 @@ extension MirrorPlanner {
             })
     }
 
-    /// Returns the message that explains why a topic that is not being copied keeps other topics from getting new
-    /// failover cuts.
+    /// Returns the message for a topic that has transactions but is not being copied. The message explains why this
+    /// topic prevents the mirror from advancing the failover offsets of other topics.
     package static func explanation(ofNotCopied topic: MirroredTopic) -> String {
         let state = topic.state
         let cause =
@@ -128,11 +128,12 @@ extension MirrorPlanner {
     }
 
     /// Returns the metadata change that advances this cluster's log start offsets toward the source cluster's log start
-    /// offsets, or nil if no offset can advance. Usually each new failover cut advances these offsets. A full disk
-    /// prevents new cuts, so this change is then needed to free disk space.
+    /// offsets, or nil if no offset can advance. Usually these offsets advance with each new failover cut (the offsets
+    /// at which a failover would end the logs). A full disk prevents new cuts, so this change is then needed to free
+    /// disk space.
     ///
-    /// After a failover, each group resumes at its offset in the stored cut. The log therefore keeps the records that a
-    /// group has consumed since that cut.
+    /// The change keeps the records that a consumer group has consumed in the source cluster since the stored cut.
+    /// After a failover, the group resumes at its offset in that cut, and reads these records again.
     ///
     /// - Parameters:
     ///   - starts: The source's log start offsets.

@@ -113,8 +113,8 @@ extension MirrorPlanner {
             if let partition = described.partitions.first(where: { !$0.problem.isEmpty }) {
                 return ["Partition \(topic.name)-\(partition.index): \(partition.problem)"]
             }
-            // Check the age of this topic's own failover cut. The age of the mirror's newest cut is checked elsewhere,
-            // but that check does not cover a topic that has an older cut, or no cut.
+            // Check the age of this topic's own failover cut (the offsets at which a failover would end its logs). The
+            // check of the whole mirror covers only the newest cut, and so misses a topic with an older cut or no cut.
             let state = topic.state
             guard !state.isInCut, state.phase != .stopping,
                 isOverdue(mirror.cutTime(of: state), at: now)

@@ -12,7 +12,8 @@ extension MirrorPlanner {
         package let name: Identifier
         let topic: SourceTopic
         let configs: SourceTopicConfigs
-        /// The source cluster's high watermarks, which are needed only if this cluster already has the topic.
+        /// The topic's high watermarks in the source cluster, by partition index. They are needed only if this cluster
+        /// already has the topic.
         let logEnds: [Int64]
 
         package init(
@@ -26,10 +27,12 @@ extension MirrorPlanner {
     /// The metadata change for a `--start` command, and the messages that describe the change to the operator.
     package struct StartPlan {
         package var change = ClusterMirrorChange()
-        /// One line for each topic that has failed over earlier and is now mirrored again. The line states how many
-        /// offsets each cluster has written since the failover, and which groups' offsets can change.
+        /// One line of text for each topic that has failed over earlier and is now mirrored again. The line states how
+        /// many offsets each cluster has written since the failover. It also names the consumer groups whose committed
+        /// offsets the command can change.
         package var summary: [String] = []
-        /// The reason why the command needs the operator's consent, or nil if the command may proceed.
+        /// The message that rejects the command because it would remove records without the operator's consent, or nil
+        /// if the command may proceed.
         package var rejection: String?
         package var warnings: [String] = []
     }
@@ -73,7 +76,8 @@ extension MirrorPlanner {
         }.sorted()
     }
 
-    /// Returns the mirror's exclusions without the patterns that a `--start` command repeats in `--topics`.
+    /// Returns the mirror's patterns of excluded topics that remain after a `--start` command. The command removes an
+    /// exclusion if it lists the same pattern in `--topics`.
     private func exclusions(remainingAfter command: ClusterMirrorCommand) -> [String] {
         mirror.definition.excludedTopics.filter { !command.topics.contains($0) }
     }
@@ -108,8 +112,9 @@ extension MirrorPlanner {
                         + "source. To move the topic back, start a mirror of this cluster in the other "
                         + "cluster, and switch that mirror.")
             case .adoptIfEmpty:
-                // Check for a mirroring cycle through a third cluster first. The error for a topic that is not empty
-                // advises deleting the topic, which would be wrong in a cycle.
+                // Check for a mirroring cycle through a third cluster before checking that the topic is empty. The
+                // error message for a non-empty topic advises deleting the topic, which would be the wrong advice in a
+                // cycle.
                 try checkCycle(candidate)
                 try checkIsEmpty(existing, progress)
                 state.beginAdoption()
@@ -144,7 +149,7 @@ extension MirrorPlanner {
         return plan
     }
 
-    /// Returns the mirror's definition with the patterns of a `--start` command.
+    /// Returns the mirror's definition, updated with the included and excluded topic patterns of a `--start` command.
     private func definition(after command: ClusterMirrorCommand) throws(MirrorError)
         -> ClusterMirrorDefinition
     {
@@ -167,9 +172,9 @@ extension MirrorPlanner {
     /// Returns the metadata change that starts to mirror a source topic which the mirror's patterns select. The change
     /// creates the topic in this cluster, or uses an existing empty topic with the source topic's name.
     ///
-    /// - Parameter isNew: True if the source cluster has created the topic after the newest failover cut. The topic
-    ///   then counts as an empty topic in that cut. All later cuts must include the topic, because a running
-    ///   application may already have written to it in a transaction.
+    /// - Parameter isNew: True if the source cluster has created the topic after the newest failover cut (the offsets
+    ///   at which a failover would end the logs). That cut then treats the topic as empty. All later cuts must include
+    ///   the topic, because a running application may already have written to it in a transaction.
     package func discover(
         _ candidate: Candidate, isNew: Bool = true, progress: MirrorProgress,
         defaultReplicationFactor: Int, now: Timestamp
@@ -304,10 +309,10 @@ extension MirrorPlanner {
                 isFenced: candidate.configs.isFenced))
     }
 
-    /// The topics that have failed over to this cluster, and that their former source cluster has written to or can
-    /// still write to.
+    /// The topics that have failed over to this cluster, but that have received records in their former source cluster
+    /// since then, or are still writable there.
     package struct FormerSourceTopics: Equatable {
-        /// The topics in which the former source cluster has records beyond the offsets of the failover.
+        /// The topics in which the former source cluster has records beyond the offsets at which the topic failed over.
         package var diverged: [Identifier] = []
         /// The topics that are writable in the former source cluster, but that have received no records there since the
         /// failover.
@@ -316,10 +321,11 @@ extension MirrorPlanner {
         package init() {}
     }
 
-    /// Compares the topics that have failed over with their former source. Throws if a leader has not reported.
+    /// Compares the topics that have failed over with the same topics in their former source cluster. Throws if
+    /// `progress` lacks the report of a partition leader.
     ///
     /// - Parameter knownDiverged: The topics that were found to have diverged earlier. These topics are reported as
-    ///   diverged even if `candidates` shows no record beyond the failover.
+    ///   diverged even if `candidates` shows no record beyond the offsets at which they failed over.
     package func compare(
         withFormerSource candidates: [Candidate], _ progress: MirrorProgress,
         knownDiverged: [Identifier]
@@ -332,8 +338,8 @@ extension MirrorPlanner {
                 result.diverged.append(candidate.name)
             case .failedOver where knownDiverged.contains(candidate.name):
                 result.diverged.append(candidate.name)
-            // Report only a topic that has failed over to this cluster. After a later failover in the opposite
-            // direction, the other cluster's mirror reports the topic.
+            // Report a writable former source only if the topic has failed over to this cluster. If the topic has since
+            // failed over to the other cluster, the mirror in that cluster is responsible for the report.
             case .failedOver(let failover)
             where failover.promoted == .local && !candidate.configs.isFenced:
                 result.writable.append(candidate.name)
@@ -358,9 +364,9 @@ extension MirrorPlanner {
         }
         let unlimited = MirroredTopicState.PartitionCut.unlimited
         (state.phase, state.cutTimeMs) = (.logAlignment, max(origin.cutTimeMs, 0))
-        // Store the time of the failback, so that the group offsets which this cluster committed before that time can
-        // be moved back to the end of the truncated log. That is unnecessary if this cluster was the source of a
-        // planned failover, because this cluster then has no records that the other cluster lacks.
+        // Store the time of the failback. The group offsets that this cluster committed before that time may point
+        // beyond the truncated log, and are then moved back to its end. The time is not needed if this cluster was the
+        // source of a planned failover, because this cluster then has no records that the other cluster lacks.
         if failover.promoted == .local || !origin.wasSwitched {
             state.failbackTimeMs = now.rawValue
         }
@@ -401,7 +407,8 @@ extension MirrorPlanner {
             + (groups.isEmpty ? "" : " These groups can move: \(Self.list(groups)).")
     }
 
-    /// Returns the change that starts mirroring into an existing topic.
+    /// Returns the metadata change that starts to mirror `candidate` into `topic`, which already exists in this
+    /// cluster.
     private func adopt(_ topic: TopicImage, as candidate: Candidate, _ state: MirroredTopicState)
         throws(MirrorError) -> TopicChange
     {
@@ -413,8 +420,9 @@ extension MirrorPlanner {
                     + "but has \(candidate.topic.partitionCount) in the source. Add the missing partitions in "
                     + "the source, or delete \(name) and its records in this cluster.")
         }
-        // Copy only the configs with which a planned failover (`--switch`) may have made this topic read-only. The
-        // other configs are copied after the leaders have verified the records that both clusters share.
+        // An earlier planned failover (`--switch`) may have set configs that make this topic read-only. Overwrite only
+        // these configs with the source's values for now. The other configs are copied after the partition leaders have
+        // verified the records that both clusters share.
         let unfencing = configChanges(of: name, to: candidate.configs).changes.filter {
             SwitchFence.configNames.contains($0.name)
         }
@@ -427,8 +435,9 @@ extension MirrorPlanner {
     // MARK: Leftover topics
 
     /// Returns the *leftover* topics of a failback: the topics that the command's patterns select, but that exist only
-    /// in this cluster. Such a topic may have been created after the last failover cut. The topic can then keep one
-    /// part of a transaction while the failback removes the other parts from the mirrored topics.
+    /// in this cluster. Such a topic may have been created too late to be copied before the earlier failover. The
+    /// failback does not truncate a leftover topic. That topic can therefore keep one part of a transaction while the
+    /// failback removes the other parts from the mirrored topics.
     private func topics(leftOverBy command: ClusterMirrorCommand, sourceTopics: Set<Identifier>)
         throws(MirrorError) -> [TopicImage]
     {
@@ -461,9 +470,9 @@ extension MirrorPlanner {
 }
 
 extension MirroredTopicState {
-    /// Prepares the state for mirroring into an existing topic that was empty when the mirror checked it. The topic
-    /// starts in the phase `logAlignment`, in which it is read-only. The leaders can then detect any record that has
-    /// arrived after the check.
+    /// Prepares the state for mirroring into an existing topic that was empty when the mirror checked it. A producer
+    /// may have written to the topic since that check. The topic therefore starts in the read-only phase
+    /// `logAlignment`, in which the partition leaders verify that it is still empty.
     fileprivate mutating func beginAdoption() {
         let unlimited = PartitionCut.unlimited
         phase = .logAlignment

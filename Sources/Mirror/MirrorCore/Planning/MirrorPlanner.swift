@@ -11,8 +11,9 @@ package import Model
 package struct MirrorPlanner {
     typealias TopicChange = ClusterMirrorChange.TopicChange
 
-    /// If a leader epoch of the destination is less than `epochMarginMin` above the source cluster's highest epoch, the
-    /// mirror raises it to `epochMargin` above the source's highest epoch.
+    /// The minimum distance by which the destination's leader epochs must exceed the source topic's highest leader
+    /// epoch. If the distance is smaller, the mirror raises the destination's epochs until the distance is
+    /// `epochMargin`.
     static let epochMarginMin: Int64 = 10
     static let epochMargin: Int64 = 100
 
@@ -33,8 +34,8 @@ package struct MirrorPlanner {
     }
 
     /// Returns a `ClusterMirrorChange` with the changes in `topics`. `detached` lists the topics whose failover begins
-    /// with this change. If no mirrored topic remains, the change also clears the mirror's topic patterns, so that the
-    /// mirror adds no topics when the source cluster comes back.
+    /// with this change. If no mirrored topic remains, the change also clears the mirror's topic patterns. The mirror
+    /// then adds no new topics, even if an unreachable source cluster becomes reachable again.
     func change(_ topics: [TopicChange], detaching detached: [MirroredTopic] = [])
         -> ClusterMirrorChange
     {
@@ -57,8 +58,9 @@ package struct MirrorPlanner {
     func change(_ topic: MirroredTopic, to phase: MirrorPhase, failure: String = "") -> TopicChange
     {
         var state = topic.state
-        // Later failover cuts do not include a topic that is no longer copied, so store the time of its last cut. The
-        // phase `logTruncation` is exempt, because an existing empty topic passes through it before copying begins.
+        // When copying stops, store the time of the topic's last failover cut in its state, because the mirror's later
+        // cuts omit the topic. Skip this for `logTruncation`, which an existing empty topic enters before copying
+        // begins.
         if !phase.isCopying, phase != .logTruncation {
             (state.cutTimeMs, state.isInCut) = (mirror.cutTime(of: state).rawValue, false)
         }
@@ -68,8 +70,9 @@ package struct MirrorPlanner {
 
     // MARK: Progress of the destination
 
-    /// Returns the change that moves topics to their next phase once their leaders are ready, or nil if no topic is
-    /// ready. These steps do not need the source cluster.
+    /// Returns the metadata change that moves topics to their next mirror phase once their partition leaders in this
+    /// cluster are ready, or nil if no topic is ready. These phase changes work even if the source cluster is
+    /// unreachable.
     package func advance(_ progress: MirrorProgress) -> ClusterMirrorChange? {
         let ready = mirror.topics.filter { advance($0, progress) != nil }
         let hashes = aclHashes(of: ready.filter { $0.state.phase == .stopping }.map(\.name))
@@ -113,8 +116,8 @@ package struct MirrorPlanner {
         case .logAlignment where reports.allSatisfy({ $0.sharedEndOffset >= 0 }):
             for index in indexes {
                 topic.state.partitions[index].endOffset = reports[index].sharedEndOffset
-                // The records that both clusters share can end inside a transaction. `read_committed` consumers must
-                // therefore read no record until the topic has its first failover cut.
+                // The records that both clusters share can end inside a transaction. Hide all records from
+                // `read_committed` consumers until the mirror has found offsets that split no transaction.
                 topic.state.partitions[index].stableOffset = 0
             }
             return change(topic, to: .logTruncation)
@@ -174,9 +177,9 @@ package struct MirrorPlanner {
         -> TopicChange
     {
         var (topic, failure) = (topic, topic.state.failure)
-        // Store no failover epoch if the operator has cancelled a failback. Without that epoch, the source cluster does
-        // not treat this topic as the result of a failover. The topic lacks the source's newer records, so the operator
-        // may start the failback again.
+        // Store no failover epoch if the operator has cancelled a failback, because the topic then lacks the source
+        // cluster's newer records. Without that epoch, the source cluster does not treat this topic as the result of a
+        // failover, and the operator can start the failback again.
         if topic.state.partitions.contains(where: \.keepsOwnRecords) {
             topic.state.failoverEpoch = -1
         }
@@ -189,8 +192,8 @@ package struct MirrorPlanner {
                     "Partition \(index) ended at offset \(end), before the cut at offset "
                     + "\(cut.endOffset). Transactions with records in that range are incomplete."
             }
-            // `end` can be greater than the offset of the failover cut, because a batch that contains the cut is kept
-            // whole.
+            // `end` can be greater than the planned end offset `cut.endOffset`, because the truncation does not split a
+            // record batch that spans that offset.
             cut.stableOffset = cut.stableOffset < cut.endOffset ? min(cut.stableOffset, end) : end
             (cut.endOffset, cut.failoverMarkerCount) = (end, max(0, report.logEndOffset - end))
             cut.logStartOffset = min(cut.logStartOffset, end)
@@ -249,8 +252,8 @@ package struct MirrorPlanner {
         if added > 0 || lowest < Int64(source.highestLeaderEpoch.rawValue) + Self.epochMarginMin {
             result.minLeaderEpoch = Self.leaderEpoch(above: source)
         }
-        // A failback must not change the topic's retention or compaction before the leaders have verified the records
-        // that both clusters share.
+        // Copy the configs only while the topic's records are being copied. A failback must not change the retention or
+        // compaction settings before the partition leaders have verified the records that both clusters share.
         if let configs, state.phase.isCopying {
             result.configs = configChanges(of: topic.name, to: configs).changes
         }
@@ -270,9 +273,9 @@ package struct MirrorPlanner {
         }
     }
 
-    /// Returns a problem for each source topic that an earlier planned failover (`--switch`) has left read-only, and
-    /// whose former configs this mirror does not know. That happens if the mirrored topic's state was deleted during
-    /// the planned failover.
+    /// Returns a problem message for each source topic that an earlier planned failover (`--switch`) has left
+    /// read-only, if the mirror cannot restore the topic's former configs. The former configs are lost if the mirrored
+    /// topic's state was deleted during the planned failover.
     package func problems(withFencesOf configs: [Identifier: SourceTopicConfigs]) -> [String] {
         mirror.topics.filter {
             $0.state.phase == .mirroring && $0.state.replacedConfigs.isEmpty

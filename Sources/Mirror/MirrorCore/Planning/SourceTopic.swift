@@ -43,8 +43,9 @@ package struct SourceTopicConfigs: Equatable, Sendable {
 
     package var isFenced: Bool { SwitchFence { values[$0] } != nil }
 
-    /// The topic's own values of the configs that a planned failover (`--switch`) overwrites to make the topic
-    /// read-only. A value is nil if the topic does not set the config, or is already read-only.
+    /// The topic's current values of the configs that a planned failover (`--switch`) overwrites to make the topic
+    /// read-only. A value is nil if the topic inherits that config from the broker. All values are nil if the topic is
+    /// already read-only.
     package var configsBeforeFence: [MirroredTopicState.ReplacedConfig] {
         SwitchFence.configNames.map {
             .init(name: $0, value: ownNames.contains($0) && !isFenced ? values[$0] : nil)

@@ -18,9 +18,11 @@ package enum TopicOwnership: Equatable {
     case unrelated
     /// The cluster `source` owns the topic, and the other cluster has a read-only copy.
     case mirroring(source: Site)
-    /// The topic has failed over, and the former source cluster has no records beyond the offsets of the failover.
+    /// The topic has failed over, and the former source cluster has no records beyond the offsets at which the failover
+    /// happened.
     case failedOver(Failover)
-    /// The topic has failed over, but the former source cluster has records beyond the offsets of the failover.
+    /// The topic has failed over, but the former source cluster has records beyond the offsets at which the failover
+    /// happened. The other cluster lacks these records.
     case diverged(Failover)
 
     package enum Site: Sendable {
@@ -61,9 +63,9 @@ package enum TopicOwnership: Equatable {
         package let promoted: Site
         /// The topic's mirror state in the cluster that the failover has made writable.
         let state: MirroredTopicState
-        /// The number of offsets in the topic that only the local cluster has.
+        /// The number of offsets that the topic has in the local cluster but not in the remote cluster.
         package let localWrites: Int64
-        /// The number of offsets in the topic that only the remote cluster has.
+        /// The number of offsets that the topic has in the remote cluster but not in the local cluster.
         package let remoteWrites: Int64
         /// True if the former source is still read-only because of a planned failover (`--switch`).
         let isSourceFenced: Bool
@@ -116,8 +118,8 @@ package enum TopicOwnership: Equatable {
             let newEnd = index < new.logEnds.count ? new.logEnds[index] : 0
             let formerEnd = index < former.logEnds.count ? former.logEnds[index] : 0
             let (recorded, markerCount) = state.sharedRange(of: index)
-            // If one cluster has lost records below the offset of the failover, the records that both clusters share
-            // end at that cluster's log end offset.
+            // The records that both clusters share normally end at the offset at which the failover happened. If one
+            // cluster has lost records below that offset, they end at that cluster's log end offset instead.
             let shared = min(recorded, newEnd, formerEnd)
             newWrites.addSaturating(newEnd - shared - min(markerCount, max(0, newEnd - recorded)))
             formerWrites.addSaturating((isFenced ? min(formerEnd, recorded) : formerEnd) - shared)
@@ -151,8 +153,8 @@ extension MirroredTopicState {
     fileprivate func sharedRange(of index: Int) -> (end: Int64, markerCount: Int64) {
         guard index < partitions.count else { return (0, 0) }
         let cut = partitions[index]
-        // A topic has no failover epoch if its failback was cancelled. Its log then ends with records that this cluster
-        // has written itself, so the shared records end at `sharedEndOffset`.
+        // A topic has no failover epoch if its failback was cancelled. The log then still ends with records that the
+        // other cluster lacks, so the records that both clusters share end at `sharedEndOffset`, not at `endOffset`.
         guard failoverEpoch >= 0 else { return (cut.sharedEndOffset, 0) }
         return (cut.endOffset, max(0, cut.failoverMarkerCount))
     }

@@ -6,7 +6,8 @@ internal import Patterns
 package import Settings
 package import TextFormats
 
-/// The reason for the rejection of a mirror command. The message is complete, and names the remedy.
+/// The error with which a mirror command is rejected. Its description is the full message for the operator, and
+/// includes the remedy.
 package struct MirrorError: Error, Equatable, Sendable, CustomStringConvertible {
     package let code: ErrorCode
     package let description: String
@@ -113,13 +114,14 @@ package struct MirrorSettings {
         "message.downconversion.enable",
     ]
 
-    /// The interval between two comparisons of the topic configs grows by one `refreshInterval` for every this many
-    /// mirrored topics.
+    /// The interval between two comparisons of both clusters' topic configs grows with the number of mirrored topics.
+    /// Each additional set of this many topics adds one `refreshInterval`.
     private static let topicsPerRefreshInterval = 10
     private static let comparisonDelayMax = Duration.seconds(55)
 
     package private(set) var cutInterval = Duration.milliseconds(500)
-    /// False if `cutInterval` is the default, which `TopologyCache` extends for a large source.
+    /// True if the operator has set `cutInterval` explicitly. Otherwise, `TopologyCache` lengthens the default interval
+    /// for a source cluster with many partitions.
     private(set) var isCutIntervalSet = false
     package private(set) var refreshInterval = Duration.seconds(5)
     package private(set) var bytesPerSecond: Int?

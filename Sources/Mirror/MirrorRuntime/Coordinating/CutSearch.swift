@@ -10,9 +10,9 @@ internal import Ports
 internal import ServerCore
 
 /// The driver of one search for new failover cuts, which are the offsets at which a failover would end the logs. The
-/// search reads the source cluster's high watermarks into a `CutAttempt`, waits briefly until the records have been
-/// copied, and runs a `CutSelection`. If a partition lags, the attempt stays in the coordinator's `CutHistory` for a
-/// later search.
+/// search reads the source cluster's high watermarks, and stores them in a `CutAttempt`. It waits briefly until the
+/// mirror has copied the records up to these offsets, and then computes the cuts with `CutSelection`. If a partition
+/// still lags, the coordinator keeps the attempt in its `CutHistory` for a later search.
 final class CutSearch {
     struct Outcome {
         let cut: MirrorCut
@@ -23,9 +23,9 @@ final class CutSearch {
     /// The pause before the source cluster's high watermarks are read again, and before the destination's leaders are
     /// queried again.
     private static let pause = Duration.milliseconds(20)
-    /// The longest time for which a search continues after its first `CutAttempt`, to wait for lagging partitions or to
-    /// read the high watermarks again. The time is short, because the other topics get their new failover cuts only
-    /// when the search ends.
+    /// The longest time for which a search for failover cuts continues after its first attempt (`CutAttempt`). During
+    /// this time, the search waits for lagging partitions or reads the high watermarks again. The time is short,
+    /// because even the topics without lag get their new cuts only when the search ends.
     private static let waitTimeout = Duration.seconds(1)
     /// The time for which the mirror sends its requests for the source cluster's high watermarks without waiting for
     /// earlier responses (see `PipelinedReadings`). This period starts when a search cannot determine whether a
@@ -112,8 +112,8 @@ final class CutSearch {
         if coordinator.topologyCache.covers(attempt) {
             attempt.confirmedHighWatermarks = coordinator.topologyCache.confirmedHighWatermarks
         }
-        // Pipelining the requests helps only on a slow link. The first attempt of a search pipelines them on a fast
-        // link too, because the pipelined requests also measure the round-trip time.
+        // Pipelining the requests helps only if the round trip to the source cluster is long. The first attempt of a
+        // search pipelines them regardless, because the pipelined requests also measure the round-trip time.
         let isUseful =
             deadline == nil || coordinator.roundTrips.shortest >= PipelinedReadings.roundTripMin
         guard isUseful, loop.now < coordinator.overlapEndTime else {
@@ -135,8 +135,8 @@ final class CutSearch {
                     producersWithoutPendingMarkers: reading.producersWithoutPendingMarkers)
             }
             sourceFailure = sourceFailure ?? failure
-            // Only the pipelined responses whose order is proven were added to the attempt. If these are too few, read
-            // the high watermarks again with sequential requests.
+            // The loop above has skipped the pipelined responses whose order of execution is uncertain. If too few
+            // responses remain, read the high watermarks again with sequential requests.
             continueReadings(of: attempt)
         }
     }
@@ -161,8 +161,8 @@ final class CutSearch {
         guard attempt.readingCount < HighWatermarkReadings.readingsPerSearch else {
             return needsConfirmation ? confirm(attempt) : finish(attempt)
         }
-        // Skip ListTransactions if possible, because its response lists all transactional IDs. Only a failover cut that
-        // may contain new transactions needs that list.
+        // Skip ListTransactions if possible, because its response lists all transactional IDs and can be large. The
+        // list is needed only if the records up to the new high watermarks may contain new transactions.
         guard needsConfirmation else {
             return readHighWatermarks(attempt, producersWithoutPendingMarkers: [])
         }
@@ -171,9 +171,9 @@ final class CutSearch {
         }
     }
 
-    /// Verifies that all source brokers return the cached metadata, and then finishes `attempt`. The check shows that
-    /// the attempt has read the high watermarks from the current leaders, and that the source has no further
-    /// partitions.
+    /// Verifies that all source brokers return the cached metadata, and then finishes `attempt`. A match proves that
+    /// the attempt has read the high watermarks from the current leaders, and that the source cluster has no partitions
+    /// that the cached metadata lacks.
     private func confirm(_ attempt: CutAttempt) {
         source.confirm(topology) { [self] result in
             guard result.error == nil else { return fail(result.error) }
@@ -218,8 +218,9 @@ final class CutSearch {
             from: coordinator.history, topics: topics, progress: collectProgress(), now: loop.now)
     }
 
-    /// Sends DescribeProducers for the source partitions that have not been copied completely. A transaction may span
-    /// the records that are not copied yet and records in other partitions.
+    /// Sends DescribeProducers for the source partitions that have not been copied completely. The mirror needs their
+    /// transactional producers, because one transaction may have written both to the uncopied part of such a partition
+    /// and to other partitions.
     private func describeProducers(for selection: CutSelection) {
         let partitions = selection.partitionsToDescribe
         guard !partitions.isEmpty else { return conclude(selection) }

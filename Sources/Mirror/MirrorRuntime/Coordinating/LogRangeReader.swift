@@ -42,8 +42,9 @@ final class LogRangeReader {
         of partitions: [TopicPartition], in topology: ClusterTopology,
         then: @escaping (Offsets) -> Void
     ) {
-        // Use a separate fetch session, because this request omits `__consumer_offsets`. If it shared the session that
-        // reads the high watermarks, the partitions of that topic would be removed and added again on every attempt.
+        // Do not share the fetch session that reads the high watermarks, because this request omits
+        // `__consumer_offsets`. A shared session would have to remove and add the partitions of that topic each time
+        // the two requests alternate.
         read(.earliest, of: partitions, in: topology, session: -1, then: then)
     }
 

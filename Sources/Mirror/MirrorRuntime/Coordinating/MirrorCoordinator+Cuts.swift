@@ -11,8 +11,9 @@ internal import Ports
 /// The methods with which the mirror's coordinator finds and stores failover cuts, and completes a planned failover
 /// (`--switch`). A failover cut is the offset at which a failover would end a log.
 extension MirrorCoordinator {
-    /// The time without a failover cut after which the coordinator advances the log start offsets separately. It is
-    /// also the interval between two such updates.
+    /// The log start offsets usually advance with each new failover cut (the offsets at which a failover would end the
+    /// logs). If the coordinator finds no new cut for this long, it advances the log start offsets without a cut, and
+    /// repeats that update at this interval.
     private static let logStartInterval = Duration.seconds(5)
 
     /// Searches for new failover cuts and stores them. `then` receives the cause if some topics have no new cut.
@@ -168,9 +169,9 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Makes the source cluster's topics read-only for a planned failover. The method sets the configs of `SwitchFence`
-    /// on each topic that at least one source broker does not report as read-only. `then` receives true if all source
-    /// brokers have already reported these configs.
+    /// Makes the source cluster's topics read-only for a planned failover. The method reads the topics' configs from
+    /// every source broker. It then sets the read-only configs (`SwitchFence`) on each topic that is still writable on
+    /// any broker. `then` receives true if all topics were already read-only on all source brokers.
     private func fence(
         _ topics: [Identifier], in topology: ClusterTopology,
         then: @escaping (_ isFenced: Bool, _ problem: String?) -> Void

@@ -26,8 +26,8 @@ extension MirrorCoordinator {
         }
     }
 
-    /// The topics that have failed over to this cluster, and in which the former source cluster had records beyond the
-    /// offsets of the failover at the latest comparison.
+    /// The topics that have failed over to this cluster, but that have additional records in the former source cluster.
+    /// The list is the result of the latest periodic comparison of both clusters.
     var divergedTopics: [Identifier] { stoppedTopics(among: formerSource.diverged) }
 
     private func stoppedTopics(among names: [Identifier]) -> [Identifier] {

@@ -86,7 +86,8 @@ extension MirrorCoordinator {
         inspect(compared.filter { topics[$0] != nil }, new: new, in: topology) {
             [self] result, unreadable, progress in
             guard let found = result.value else { return then(result.map { _ in false }) }
-            // A transaction may already have written to a new topic, so the next failover cut must wait for that topic.
+            // Fail if the configs of a new topic cannot be read. The next failover offsets must not omit that topic,
+            // because a transaction may already have written to it.
             if let name = new.first(where: {
                 found.configs[$0] == nil && found.errors[$0] != .topicAuthorizationFailed
             }) {
@@ -150,9 +151,9 @@ extension MirrorCoordinator {
     }
 
     /// Reads the source cluster's configs of the topics in `known` and `new`, and finds the topics in `new` on which
-    /// the mirror lacks the READ permission. An unreadable topic must not be created in this cluster, because it would
-    /// keep other topics from getting new failover cuts. `then` also receives the leaders' progress reports for the
-    /// topics in `new` that already exist in this cluster.
+    /// the mirror lacks the READ permission. An unreadable topic must not be created in this cluster, because it could
+    /// never be copied and would keep the failover offsets of other topics from advancing. `then` also receives the
+    /// leaders' progress reports for the topics in `new` that already exist in this cluster.
     private func inspect(
         _ known: [Identifier], new: [Identifier], in topology: ClusterTopology,
         then:
@@ -285,9 +286,10 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Submits independent changes one after the other, so that a rejected change does not block the other changes.
-    /// `then` receives the mirror's last revision. A retriable error is passed to `then` and delays the next failover
-    /// cut, because a cut that omits a new topic could contain only a part of a transaction.
+    /// Submits independent metadata changes one after the other, so that a rejected change does not block the other
+    /// changes. `then` receives the revision of the mirror's metadata after the last change. After a retriable error,
+    /// `then` receives that error instead, and the coordinator computes no new failover offsets yet. Failover offsets
+    /// that omit a new topic could include only a part of a transaction.
     private func submit(
         _ changes: ArraySlice<(change: ClusterMirrorChange, newTopic: Identifier?)>,
         at revision: Int64,

@@ -11,8 +11,10 @@ internal import Ports
 /// The cheaper checks that the mirror's coordinator runs instead of searching for a new failover cut while the source
 /// cluster is idle (decision 0520).
 extension MirrorCoordinator {
-    /// Advances the time of the stored failover cut if the leaders and the reader of `__consumer_offsets` have seen no
-    /// change. Otherwise this method clears `idleSource`. The method sends no request to the source cluster.
+    /// Advances the timestamp of the stored failover cut (the offsets at which a failover would end the logs) if the
+    /// source cluster is still idle. The source is idle if neither this cluster's partition leaders nor the reader of
+    /// `__consumer_offsets` have fetched a change. Otherwise this method clears `idleSource`. The method sends no
+    /// request to the source cluster.
     func renewCutIfIdle(_ planner: MirrorPlanner, then: @escaping () -> Void) {
         guard let idle = idleSource else { return then() }
         let (topics, queryTime) = (planner.mirror.topics, loop.wallTime)
@@ -44,8 +46,9 @@ extension MirrorCoordinator {
     {
         guard let idle = idleSource, idle.topology == topology else { return then(false) }
         guard idle.hasPartitions else { return then(true) }
-        // If the mirror has gained the permission to read `__consumer_offsets` since the stored failover cut, treat the
-        // source as changed. The mirror then computes a new cut, which takes exact group offsets from that topic.
+        // If the mirror has gained the permission to read `__consumer_offsets` since it stored its failover offsets,
+        // treat the source as changed. The mirror then computes new failover offsets, with exact group offsets from
+        // that topic.
         guard !reader.isReading else {
             return then(currentPlanner()?.mirror.hasExactOffsets == true)
         }

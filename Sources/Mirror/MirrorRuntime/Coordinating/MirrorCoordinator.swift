@@ -20,8 +20,8 @@ internal import Telemetry
 /// failed over with their former source.
 final class MirrorCoordinator {
     private static let idleInterval = Duration.milliseconds(500)
-    /// The interval between the coordinator's steps while a topic fails over or fails back. It is also the pause after
-    /// a metadata change.
+    /// The interval at which the coordinator checks the progress of a running failover or failback. The coordinator
+    /// also waits this long before it checks again whether its latest change has reached this broker's metadata.
     private static let busyInterval = Duration.milliseconds(30)
     /// The time for which the coordinator's work may keep failing before the cause is reported. Single failures are
     /// normal.
@@ -42,8 +42,9 @@ final class MirrorCoordinator {
     /// determine a failover cut.
     var overlapEndTime = Instant.zero
     var roundTrips = PipelinedReadings.RoundTrips()
-    /// The IDs of the topics that the source cluster had before the latest search for a failover cut. A discovered
-    /// topic whose ID is not in this set was created after the newest cut.
+    /// The IDs of the topics that the source cluster had before the coordinator last searched for a failover cut (the
+    /// offsets at which a failover would end the logs). A source topic whose ID is not in this set was created after
+    /// the newest cut.
     var knownTopicIDs: Set<TopicID> = []
     /// The result of the latest check for writes that the former source cluster has accepted after a failover.
     var formerSource = MirrorPlanner.FormerSourceTopics()
@@ -51,8 +52,8 @@ final class MirrorCoordinator {
     /// cut.
     var idleSource: IdleSource?
     var switchProgress = SwitchProgress()
-    /// The earliest time at which the coordinator advances the log start offsets although it has found no new failover
-    /// cut. The value is nil while the searches for a cut succeed.
+    /// The time at which the coordinator next advances the log start offsets on their own, because it finds no new
+    /// failover cut. Normally, these offsets advance with each new cut, and the value is nil.
     var logStartTime: Instant?
     /// The time of the newest failover cut. The cluster metadata can have an earlier time, because a cut with unchanged
     /// offsets is not always stored.
@@ -211,7 +212,7 @@ final class MirrorCoordinator {
                 !image.mirroredGroupOffsets(of: $0.id).groups.isEmpty
             })
         else { return }
-        // Ignore a failure, because the next call of `advance()` tries to create the topic again.
+        // Ignore a failure, because the next call of `advance()` tries to create `__consumer_offsets` again.
         manager.context.controlPlane?.run { $0.createTopics([InternalTopics.offsets]) { _ in } }
     }
 
@@ -340,7 +341,8 @@ final class MirrorCoordinator {
             idleSource = nil
             topologyCache.invalidate()
             source.changeTopologySource()
-            // Retry sooner after the first failures, because most failures last only as long as a leader change.
+            // Retry quickly while the failure is recent, because most failures last only as long as a leader change.
+            // The delay grows with the duration of the failure, up to one second.
             delay = min(
                 delay, max(loop.now - roundFailure.since, Self.busyInterval * 2), .seconds(1))
             if loop.now - roundFailure.since >= Self.failureGracePeriod {

@@ -27,8 +27,8 @@ final class OffsetsReader {
         func isReady(forSourceEpoch leaderEpoch: LeaderEpoch) -> Bool { true }
 
         var gapRules: PartitionCopy.GapRules {
-            // Assume Kafka's default `delete.retention.ms` of 24 hours. The initial read of a partition takes far less
-            // time than that.
+            // Assume that the source cluster keeps tombstones for 24 hours, which is Kafka's default
+            // `delete.retention.ms`. The initial read of a partition takes far less time, so it misses no tombstone.
             .init(
                 tombstoneRetention: .hours(24), isInitialCopy: !hasCaughtUp,
                 isLogEmpty: !hasCaughtUp
@@ -55,9 +55,9 @@ final class OffsetsReader {
     private let loop: any EventLoop
     private let entropy: any RandomSource
     private var targets: [TopicPartition: Target] = [:]
-    /// The time up to which all partitions of `__consumer_offsets` must have been read before the next search for a
-    /// failover cut, or nil if no partition lags. The time stays fixed during the wait, so that a reader with a
-    /// constant lag also reaches it.
+    /// The search for new failover offsets waits until this reader has read all records that were written to
+    /// `__consumer_offsets` before this time. The value is nil if no partition lags. The time stays fixed during the
+    /// wait, so that even a reader with a constant lag reaches it.
     private var requiredTime: Timestamp?
     /// The time since which each partition's fetches have failed.
     private var failingSince: [TopicPartition: Instant] = [:]
@@ -71,7 +71,8 @@ final class OffsetsReader {
     /// True if the source cluster has `__consumer_offsets`, and has not denied reading that topic.
     var isReading: Bool { !targets.isEmpty && !targets.values.contains(where: \.isDenied) }
 
-    /// Returns true if this reader has read a batch of a leader that `topology` does not know yet.
+    /// Returns true if this reader has read a batch whose leader epoch is higher than the partition's leader epoch in
+    /// `topology`, which means that `topology` is outdated.
     func hasNewerEpoch(than topology: ClusterTopology) -> Bool {
         targets.contains { partition, target in
             topology.partitions[partition].map { $0.leaderEpoch < target.copy.lastEpoch } ?? false
@@ -101,11 +102,12 @@ final class OffsetsReader {
         fetcher.assign(targets.sorted { $0.key < $1.key }.map(\.value))
     }
 
-    /// Returns a partition of `__consumer_offsets` that has not been read far enough to search for a failover cut.
-    /// Returns nil if the search may begin.
+    /// Returns a partition of `__consumer_offsets` that this reader has not caught up with. Returns nil if there is no
+    /// such partition, in which case the search for a failover cut (the offsets at which a failover would end the logs)
+    /// may begin.
     ///
     /// A cut includes a non-transactional offset commit only if that commit was read before the search began. If the
-    /// reader has only just started, a cut would therefore move the groups back to offsets that are arbitrarily old. A
+    /// reader has only just started, a cut could therefore move the consumer groups back to very old offsets. A
     /// partition that cannot be read delays the search only for `CutSelection.unreadableGracePeriod`.
     func findLaggingPartition() -> TopicPartition? {
         var failing: [TopicPartition: Instant] = [:]
@@ -140,8 +142,8 @@ final class OffsetsReader {
 
     func problem(of partition: TopicPartition) -> String? { targets[partition]?.problem }
 
-    /// Discards this reader's state of the completed transactions that no pending search for a failover cut needs.
-    /// `history` holds the pending attempts of these searches.
+    /// Frees the memory that this reader uses to track completed transactions. The reader keeps the transactions that
+    /// are still needed by a pending attempt in `history` to find failover offsets.
     func forgetTransactions(before history: CutHistory) {
         for (partition, target) in targets {
             let offset = history.firstNeededOffset(of: partition) ?? target.copy.position

@@ -19,8 +19,8 @@ final class MirrorCopier {
     private var copies: [PartitionKey: ReplicaCopy] = [:]
     /// For each partition whose copying could not start, the reason why the local log could not be read.
     private var startFailures: [PartitionKey: String] = [:]
-    /// The latest warning about missed records for each partition. A warning remains after the partition's
-    /// `ReplicaCopy` has ended.
+    /// For each partition, the latest warning that the mirror has missed records of the source cluster. The warning is
+    /// kept even after the partition's `ReplicaCopy` has been discarded.
     private var warnings: [TopicPartition: String] = [:]
 
     init(_ name: Identifier, _ source: MirrorSource, _ manager: MirrorManager) {
@@ -30,8 +30,8 @@ final class MirrorCopier {
 
     func close() { fetcher.close() }
 
-    /// Creates and discards `ReplicaCopy` objects, so that each mirrored partition that this shard leads has one while
-    /// the partition is being copied or compared with the source cluster.
+    /// Creates a `ReplicaCopy` for each mirrored partition that this shard leads and that is being copied or compared
+    /// with the source cluster. Discards the `ReplicaCopy` objects of all other partitions.
     func update() {
         var current: [PartitionKey: ReplicaCopy] = [:]
         var partitionCount = 0

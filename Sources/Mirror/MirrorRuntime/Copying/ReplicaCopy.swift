@@ -19,7 +19,8 @@ internal import ServerCore
 /// and the source cluster's log have the same records, and verifies the last shared batch.
 final class ReplicaCopy: CopyTarget {
     private static let deniedBackoff = Duration.seconds(2)
-    /// The largest number of local bytes that the `TombstoneCheck` reads for one response of the source cluster.
+    /// The maximum number of bytes that the check for missed tombstones (`TombstoneCheck`) reads from the local log to
+    /// compare them with one Fetch response of the source cluster.
     private static let checkBytesMax = 4 << 20
 
     let partition: Partition
@@ -29,7 +30,7 @@ final class ReplicaCopy: CopyTarget {
     var problem: String?
     var retryTime = Instant.zero
     private let leaderEpoch: LeaderEpoch
-    /// The offset at which the state machine `copy` began to fetch from the source cluster.
+    /// The offset at which this object began to fetch the partition from the source cluster.
     private var start: Offset
     /// The end offset of the records that both clusters have, or nil until the source cluster has confirmed that
     /// offset. Only the phase `logAlignment` sets this value.
@@ -37,19 +38,20 @@ final class ReplicaCopy: CopyTarget {
     /// The log end offset before the latest append. The next fetch from the source cluster waits until the high
     /// watermark has reached this offset, so that this cluster's followers do not fall behind.
     private var previousEnd = Offset.zero
-    /// True after a failed append or read of the local log. This object must then be replaced, because its position may
-    /// differ from the log end offset.
+    /// True after an append to the local log or a read from it has failed. This object must then be replaced, because
+    /// its fetch offset may no longer match the log end offset.
     private var isAbandoned = false
-    /// True if the next fetch reads records for the `TombstoneCheck` instead of new records. The two kinds of fetch
-    /// alternate.
+    /// True if the next fetch rereads source records to check for missed tombstones (`TombstoneCheck`), instead of
+    /// copying new records. The two kinds of fetch alternate.
     private var isCheckNext = false
-    /// The reason why the latest step of the `TombstoneCheck` has failed, or nil.
+    /// The reason why the latest step of the check for missed tombstones (`TombstoneCheck`) has failed, or nil.
     private var checkProblem: String?
 
     /// Starts to copy a partition at the end of its local log. In the phase `logAlignment`, starts to compare the log
     /// with the source cluster's log instead.
     ///
-    /// - Parameter caughtUpTime: A time at which the source had no record beyond the mirror's failover cut.
+    /// - Parameter caughtUpTime: A time at which the source partition had no record beyond the stored failover cut,
+    ///   which is the offset at which a failover would end the log.
     init(_ partition: Partition, _ mirror: PartitionMirrorState, caughtUpTime: Timestamp)
         throws(LogError)
     {
@@ -71,8 +73,8 @@ final class ReplicaCopy: CopyTarget {
             }
             end.maxProducerID = partition.highestAssignedProducerID
         }
-        // Resume the check for missed tombstones if the log has an offset gap beyond the failover cut. The gaps below
-        // the cut have already passed a `TombstoneCheck`.
+        // Resume the check for missed tombstones if compaction has left an offset gap after the stored failover offset
+        // (`mirror.cut.endOffset`). The gaps before that offset have already passed the check.
         end.hasUncheckedGaps =
             !isAligning && partition.settings.cleaning != nil
             && partition.log.copiedGapEnd.rawValue > mirror.cut.endOffset
@@ -102,8 +104,8 @@ final class ReplicaCopy: CopyTarget {
         return end
     }
 
-    /// True while this broker leads the partition in the same epoch, and the topic is still in the phase for which the
-    /// copy was created (alignment or copying).
+    /// True while this broker leads the partition in the leader epoch for which this object was created. The topic must
+    /// also still be in the same kind of phase: either comparing the logs (`logAlignment`) or copying records.
     var isCurrent: Bool {
         guard !isAbandoned, partition.leader?.leaderEpoch == leaderEpoch,
             let phase = partition.mirror?.topic.phase
@@ -118,7 +120,8 @@ final class ReplicaCopy: CopyTarget {
             problem = obstacle
             return false
         }
-        // Replicas and clients reject a log that has a higher leader epoch than the metadata.
+        // Wait until the local leader epoch exceeds the source's epoch. The copied batches keep the source's epoch, and
+        // replicas and clients reject a log that has a higher leader epoch than the partition's metadata.
         guard sourceEpoch < leaderEpoch else {
             problem = "The leader epoch must first be raised above the source's epoch."
             return false
@@ -135,10 +138,10 @@ final class ReplicaCopy: CopyTarget {
     }
 
     func append(_ append: PartitionCopy.Append) {
-        // Let the next fetch continue the check for missed tombstones only if this response has no offset gaps, because
-        // each new gap can restart that check.
+        // Let the next fetch continue the check for missed tombstones only if the fetched batches have no offset gaps
+        // left by compaction. Each new gap can restart that check from the beginning.
         isCheckNext = !append.hasGaps
-        // The source cluster may have deleted all records that the check for missed tombstones had not compared yet.
+        // Let the check for missed tombstones skip deleted records. The check ends if no records remain to compare.
         copy.check?.skip(to: partition.log.logStartOffset)
         copy.concludeCheck()
         guard !isAligning else {
@@ -163,8 +166,8 @@ final class ReplicaCopy: CopyTarget {
     }
 
     /// True if this cluster has deleted old records since the failover, but the source cluster still has these records.
-    /// The failback must then copy the whole log. The value is false if the first batch of the local log has exceeded
-    /// the retention time, because the deleted records have then expired too.
+    /// The failback must then copy the whole log. The value is false if even the oldest remaining local batch is older
+    /// than the retention time, because the deleted records have then expired and need not be copied.
     private var lacksSharedRecords: Bool {
         let log = partition.log
         guard copy.sourceStart < min(log.earliestOffset, start) else { return false }
@@ -217,8 +220,8 @@ final class ReplicaCopy: CopyTarget {
 
     func check(_ response: PartitionCopy.Response) {
         isCheckNext = false
-        // Ignore the response if the log start offset has passed the position of the `TombstoneCheck` during the fetch.
-        // The next call of `append` moves the position to the log start offset.
+        // Ignore the response if the local log no longer has the offset that the check for missed tombstones must
+        // compare next. The next call of `append` advances the check to the log start offset.
         guard isCurrent, copy.check?.position ?? .none >= partition.log.logStartOffset else {
             return
         }
@@ -301,8 +304,8 @@ final class ReplicaCopy: CopyTarget {
 
     private func completeAlignment(_ report: inout ClusterMirrorReport.Partition) {
         guard let sharedEnd, let mirror = partition.mirror else { return }
-        // Fail if the logs diverge earlier than the `--start` command expected. That command has compared only the log
-        // end offsets, which do not reveal that a cluster has rewritten records.
+        // Fail if the local log diverges from the source's log at a lower offset than the `--start` command has
+        // computed. That command has compared only the log end offsets, which do not reveal rewritten records.
         let expectedEnd = min(partition.log.logEndOffset, Offset(mirror.cut.sharedEndOffset))
         guard start >= expectedEnd || mirror.topic.isConfirmed else {
             report.problem =
@@ -312,9 +315,10 @@ final class ReplicaCopy: CopyTarget {
                 + "with --yes."
             return report.isFailed = true
         }
-        // Fail if this cluster has records of its own that the `--start` command did not report to the operator. The
-        // command can miss records, because the topic was still writable when it compared the log end offsets. It also
-        // assumes that the former source of a planned failover has received only transaction markers.
+        // Fail if the local log has records that the source cluster lacks, and the operator has not agreed to their
+        // removal. The `--start` command can overlook such records for two reasons: the topic was still writable when
+        // the command compared the log end offsets, and the command assumes that the former source of a planned
+        // failover has received only transaction markers.
         let ownStart = max(Offset(mirror.cut.ownRecordsOffset), partition.log.logStartOffset)
         guard mirror.topic.isConfirmed || partition.hasOnlyMarkers(from: ownStart) else {
             report.problem =

@@ -17,16 +17,16 @@ protocol CopyTarget: AnyObject {
     /// The earliest time of the next fetch.
     var retryTime: Instant { get set }
     var gapRules: PartitionCopy.GapRules { get }
-    /// The offset of the next fetch if that fetch must read records for the `TombstoneCheck`, or nil if the next fetch
-    /// copies new records.
+    /// The offset of the next fetch if that fetch must reread source records to check for missed tombstones
+    /// (`TombstoneCheck`). The value is nil if the next fetch copies new records.
     var checkOffset: Offset? { get }
 
     /// Returns true if the destination can accept more batches from the source cluster's leader in `leaderEpoch`.
     func isReady(forSourceEpoch leaderEpoch: LeaderEpoch) -> Bool
     /// Appends the batches that continue the local log. Called after each successful Fetch response.
     func append(_ append: PartitionCopy.Append)
-    /// Compares the response to a fetch at `checkOffset` with the local log, to detect missed tombstones. The response
-    /// is empty if the fetch has failed.
+    /// Compares the response to a fetch at `checkOffset` with the local log. The comparison detects tombstones that the
+    /// source cluster has removed before the mirror copied them. The response is empty if the fetch has failed.
     func check(_ response: PartitionCopy.Response)
     /// Called if the source cluster's log has diverged from the copy: `epoch` ends at `end` in the source, which is
     /// before the end of the copy (KIP-320).
@@ -148,7 +148,7 @@ final class SourceFetcher {
 
     /// Groups the partitions by their leader in the source cluster. The method skips a partition if the source's leader
     /// epoch is lower than the epoch of the copied records, or if the source has recreated the topic. A Fetch response
-    /// for such a partition could be mistaken for a loss of records.
+    /// for such a partition could wrongly suggest that the source cluster has lost records.
     private func groupByLeader() {
         for leader in leaders.values { leader.targets = [] }
         guard let topology else { return }
@@ -222,8 +222,8 @@ final class SourceFetcher {
 
     private func fetch(from leader: Leader, in topology: ClusterTopology) {
         var fetches: [Fetch] = []
-        // Disable long polling if a partition is not ready yet or must still be compared with the source cluster's log,
-        // because a delayed response would also delay that partition.
+        // Disable long polling if a partition cannot accept records yet, or must still be compared with the source
+        // cluster's log. That partition would otherwise have to wait for the long poll to end before its next fetch.
         var mayWait = true
         for target in leader.targets where target.copy.failure == nil {
             let epoch = topology.partitions[target.copy.partition]?.leaderEpoch ?? LeaderEpoch.none
@@ -298,8 +298,8 @@ final class SourceFetcher {
                 Offset(found.logStartOffset), Offset(found.lastStableOffset)
             )
             switch found.errorCode {
-            // A fetch for the `TombstoneCheck` ignores errors. The partition's next regular fetch gets the same error
-            // and handles it.
+            // Ignore the error code if the fetch only reads records to check for missed tombstones (`TombstoneCheck`).
+            // The partition's next regular fetch gets the same error and handles it.
             case _ where fetch.isCheck: target.check(response)
             case .none where found.divergingEpoch.endOffset >= 0:
                 target.sourceDiverged(

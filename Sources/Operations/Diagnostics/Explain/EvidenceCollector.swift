@@ -71,7 +71,8 @@ final class EvidenceCollector: Sendable {
         }
     }
 
-    /// Samples the partitions of `topics`, and optionally a group that reads them, for at most `observationPeriod`.
+    /// Samples the offsets of the partitions of `topics` repeatedly, for at most `observationPeriod`. If `group` is not
+    /// nil, the method also samples that consumer group.
     func collectEvidence(
         _ topics: [TopicDescription], group: (id: Identifier, sample: GroupSample)?,
         for observationPeriod: Duration

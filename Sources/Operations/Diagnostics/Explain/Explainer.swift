@@ -227,7 +227,8 @@ public struct Explainer: Sendable {
             observations = ExplanationChecks.observations(evidence)
             remedy = .restoreCoordinator(TopicPartition(topic.name, number))
         }
-        // The error of an operation that has timed out contains the last error code that a broker has returned.
+        // The coordinator is confirmed as unavailable if a finding is an error, or if a broker has returned an error
+        // code. Even a timeout error contains the last error code that a broker has returned.
         let isConfirmed =
             findings.contains { $0.severity == .error } || failure.hasCauseOtherThanTimeout
         let finding =

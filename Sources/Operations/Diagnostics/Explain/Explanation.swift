@@ -62,8 +62,8 @@ public struct Explanation: Sendable {
             return "\(subject) shows no problem, but some evidence is missing."
         }
         let first = findings.first { $0.severity > .note && Self.state(of: $0) == state }
-        // If the first finding is a lack of progress that the cluster may have caused, name the cluster's error as the
-        // cause instead.
+        // If the first finding reports a lack of progress that the cluster may have caused, name the first error
+        // finding as the cause, rather than the lack of progress.
         let cause =
             first?.isAttributedToCluster == true ? findings.first { $0.severity == .error } : first
         return "\(subject) is \(state.rawValue)." + (cause.map { " " + $0.problem } ?? "")
@@ -86,8 +86,8 @@ public struct Explanation: Sendable {
         if finding.reportsMissingHealthData { return .unverified }
         if finding.isOf(.stalledFollower) { return .lagging }
         guard let check = ProgressCheck(rawValue: finding.check) else {
-            // An error that names no partition concerns a broker or the quorum. Such an error results in `degraded`
-            // instead of `unavailable`.
+            // A finding of severity `error` that names no partition concerns a broker or the quorum. For such a
+            // finding, the state is `degraded` rather than `unavailable`.
             return finding.severity == .error && !finding.partitions.isEmpty
                 ? .unavailable : .degraded
         }

@@ -11,8 +11,8 @@ extension ExplanationChecks {
         .rebalancing, .frequentRebalances, .noMembers, .groupLag, .slowMember,
     ]
 
-    /// Returns the findings about a group's progress. If a cluster error affects the group, the remedies do not advise
-    /// changing or restarting the application.
+    /// Returns the findings about a consumer group's progress. If an error in the cluster affects the group, the
+    /// findings blame the cluster, and their remedies do not advise changing or restarting the application.
     static func groupFindings(_ evidence: ExplanationEvidence, group id: Identifier)
         -> [HealthFinding]
     {

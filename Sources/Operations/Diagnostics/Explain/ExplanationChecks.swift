@@ -12,8 +12,8 @@ enum ExplanationChecks {
     /// Returns the findings about the examined partitions, with causes before their consequences.
     static func partitionFindings(_ evidence: ExplanationEvidence) -> [HealthFinding] {
         let general = clusterFindings(evidence)
-        // Insert the findings about lagging followers before the warnings about the affected partitions, because these
-        // warnings are less specific.
+        // Insert the findings about lagging followers before the general warnings about partitions, because a lagging
+        // follower is the more specific cause.
         let lag = general.firstIndex { $0.severity < .error && $0.broker == nil } ?? general.count
         return general[..<lag] + laggingFollowerFindings(evidence) + general[lag...]
             + openTransactionFindings(evidence)

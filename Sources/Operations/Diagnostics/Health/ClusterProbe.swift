@@ -71,8 +71,9 @@ package actor ClusterProbe {
         self.topics = topics
     }
 
-    /// Probes the cluster repeatedly, until the cluster is healthy or a failure has lasted for `confirmationTime`. If
-    /// requests time out, this method keeps probing for up to two thirds of `operationTimeout` instead.
+    /// Probes the cluster repeatedly, until no failure is suspected or `confirmationTime` has passed. If a suspected
+    /// failure is based on a request timeout, the time limit is two thirds of `operationTimeout` instead of
+    /// `confirmationTime`.
     package func probeUntilConfirmed() async -> Outcome {
         let start = SystemClock.monotonic()
         var outcome = await run(awaitsAllServers: true)
@@ -210,7 +211,7 @@ package actor ClusterProbe {
                 guard !round.isComplete, let response = await group.next() else { break }
                 switch response {
                 case .cluster(let address, _) where round.clusters[address] != nil:
-                    // The request was already recorded as overdue.
+                    // Ignore a late response, because a timeout error is already stored for this server.
                     break
                 case .cluster(let address, .success(let cluster)):
                     round.clusters[address] = .success(cluster)

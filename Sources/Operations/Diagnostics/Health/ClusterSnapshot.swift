@@ -28,7 +28,8 @@ package struct ClusterSnapshot: Sendable {
 
     package var cluster: ClusterDescription
     package var quorum = Result<QuorumDescription, ClientError>.failure(.closed)
-    /// The server that has supplied `cluster`, which is expected to have the most recent metadata.
+    /// The address of the server that has returned `cluster`. The probe selects the server that most likely has the
+    /// newest metadata.
     var source: ServerAddress?
     /// The results of connecting to the unfenced brokers.
     package var reachability: [BrokerID: Reachability] = [:]

@@ -19,8 +19,8 @@ struct ControlPlaneHealthData: Sendable {
     init(of controlPlane: ControlPlane, _ node: Node) {
         let (raft, loop) = (controlPlane.quorum.raft, controlPlane.loop)
         image = controlPlane.publisher.image
-        // The broker's lease, which heartbeat responses renew, lapses briefly during a controller failover. The check
-        // therefore tolerates a lapse of one second.
+        // Heartbeat responses renew the broker's lease, and the renewals pause briefly during a controller failover.
+        // Treat the metadata as current if the lease was still being renewed one second ago.
         hasCurrentMetadata =
             raft.isLeader || node.isOpen && node.lease.isRenewing(at: loop.now - .seconds(1))
         let reachesNoLeader =

@@ -10,8 +10,8 @@ internal import Synchronization
 /// The last check of the readiness probe `/ready`. It passes once this broker's replicas have caught up far enough that
 /// another broker can be stopped safely, as in a rolling restart (docs/design/health.md).
 ///
-/// The check applies only until it has passed once. A broker that falls behind later still serves its clients, and all
-/// brokers can fall behind at the same time.
+/// After the check has passed once, it always passes. A broker that falls behind later still serves its clients. All
+/// brokers can also fall behind at the same time, and would then all be reported as not ready.
 final class ReplicaCatchUpCheck: Sendable {
     private let node: Node
     private let shard: LoopBound<Shard>

@@ -14,7 +14,7 @@ final class AppendQueue: Sendable {
 
     enum Rejection: Error, Equatable {
         case notLeader
-        /// The batches were encoded for an offset that Raft has meanwhile used for its own control records.
+        /// The batches were encoded with a base offset that Raft has meanwhile assigned to its own control records.
         case offsetTaken
         /// The queue has reached `bytesMax`, or its batches could not be written because the disk is full.
         case full

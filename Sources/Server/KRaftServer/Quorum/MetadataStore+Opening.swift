@@ -122,7 +122,8 @@ extension MetadataStore {
                     .metadataOffset()
                 checkpointed = max(checkpointed, offset ?? .zero)
             } catch {
-                // Skip this directory. The log loader reports the corrupt file or the failed directory later.
+                // Skip a directory whose checkpoint file cannot be read. The log loader later reports the corrupt file
+                // or the failed directory.
                 continue
             }
         }

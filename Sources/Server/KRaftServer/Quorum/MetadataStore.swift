@@ -72,8 +72,8 @@ package final class MetadataStore {
                 .metadata, topicID: .metadata, in: files.directory, configuration: segments,
                 salvage: salvage,
                 on: fileSystem, now: now)
-            // If the log has lost records, the `DataLossMarker` file already shows that, so clear the log's own loss
-            // state.
+            // Clear the partition log's own flag for lost records. The metadata log tracks such a loss in the
+            // `DataLossMarker` file instead.
             try log.clearLoss()
             // Flush the recovered log, because elections must be based on durable data.
             try log.flush()

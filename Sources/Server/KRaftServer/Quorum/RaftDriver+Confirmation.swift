@@ -8,8 +8,9 @@ extension RaftDriver {
     /// The maximum number of callers that may wait for the voters to confirm this node's leadership. Further callers
     /// immediately receive false.
     private static let confirmationWaitersMax = 10_000
-    /// The age of the voters' last confirmation of this node's leadership at which `confirmLeadership` requests a new
-    /// confirmation. The early renewal means that later callers do not have to wait.
+    /// If the voters last confirmed this node's leadership this long ago, `confirmLeadership` requests a new
+    /// confirmation. The old confirmation is still usable at that time, so later callers do not have to wait for the
+    /// voters.
     static let confirmationRenewalAge = Duration.milliseconds(150)
 
     struct ConfirmationWaiter {

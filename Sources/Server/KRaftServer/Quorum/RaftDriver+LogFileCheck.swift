@@ -13,7 +13,8 @@ extension RaftDriver {
         }
     }
 
-    /// True if no background operation can be changing the files of the metadata log.
+    /// True if the driver is not waiting for another thread or for a pending truncation, either of which could change
+    /// the files of the metadata log.
     private var areLogFilesSettled: Bool { !isSuspended && !isSettingAside }
 
     private func checkLogFile() {

@@ -20,7 +20,8 @@ extension RaftDriver {
         do throws(LogError) {
             try writeQueuedBatches { _ in nil }
         } catch  where error.isNoSpace {
-            // The controller has applied these records, so they stay queued until the disk has space.
+            // The disk is full. The controller has already applied the queued records to its state, so they must not be
+            // dropped. Keep them queued, and retry the write later.
             node.log.write(.warn, "metadataAppendFailed", peer: store.directory, ["cause": error])
             writeRetryTimer = loop.scheduleTimer(at: loop.now + Self.writeRetryBackoff) {
                 [weak self] in
@@ -32,7 +33,8 @@ extension RaftDriver {
         }
     }
 
-    /// Writes the queued batches, followed by the control batch that `encode` returns for the next offset, if any.
+    /// Writes the queued batches to the metadata log. Also calls `encode` with the offset that follows these batches.
+    /// If `encode` returns a control batch, that batch is written after the queued batches.
     func writeQueuedBatches(then encode: (Offset) -> SharedBytes?) throws(LogError) {
         var written: AppendedBatches?
         try appendQueue.drain { (batches, nextOffset) throws(LogError) in

@@ -37,7 +37,8 @@ extension RaftDriver {
         let id = OffsetAndEpoch(
             offset: position.lastOffset.next, epoch: LeaderEpoch(position.term.rawValue))
         precondition(id.offset <= deliveredEnd, "a snapshot must contain only delivered records")
-        // A snapshot from the leader may have replaced the log since the metadata loop requested this snapshot.
+        // Skip the snapshot if it is obsolete. A newer snapshot from the leader may have replaced the log since the
+        // metadata loop made this request.
         guard id.offset >= raft.log.start else { return completion(true) }
         let membership = raft.log.voters.membership(before: id.offset)
         let known = raft.log.snapshots

@@ -28,7 +28,7 @@ extension RaftDriver {
         storeElectionState(raft.electionState) { driver, failure, duration in
             // Halve the duration, because it covers two consecutive syncs: the file and its directory.
             if failure == nil { driver.raft.logSyncTook(duration / 2) }
-            // A full disk is not fatal, because the previous file has the same contents.
+            // A full disk is not fatal, because the existing `quorum-state` file already has the same contents.
             if let failure, !failure.isNoSpace { return driver.fail("\(failure)") }
             driver.scheduleSyncProbe()
         }

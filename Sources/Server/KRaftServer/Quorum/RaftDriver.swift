@@ -38,7 +38,8 @@ package final class RaftDriver {
     package let store: MetadataStore
     package let flusher: any Flusher
     package var raft: Raft
-    /// The thread that writes snapshots. A large snapshot on `flusher` would delay the syncs of the log.
+    /// The thread that writes snapshots. It is separate from `flusher`, the thread that syncs the metadata log, so that
+    /// a large snapshot does not delay these syncs.
     lazy var snapshotFlusher = node.world.fileSystem.makeFlusher(for: store.logDirectory)
     /// The `RaftClient` on the metadata loop, to which this driver delivers committed batches and leader changes.
     var client: WeakLoopBound<RaftClient>?
@@ -305,8 +306,8 @@ package final class RaftDriver {
 
     // MARK: Client notifications
 
-    /// Reads newly committed batches and posts them to the metadata loop. While that loop is behind by
-    /// `unreplayedBytesMax`, the remaining batches wait in the log.
+    /// Reads newly committed batches from the metadata log, and posts them to the metadata loop for replay. The
+    /// delivery pauses while at least `unreplayedBytesMax` bytes of posted batches have not been replayed yet.
     private func deliverCommitted() {
         while let end = raft.highWatermark, deliveredEnd < end, !isStopped,
             unreplayedBytes < Self.unreplayedBytesMax

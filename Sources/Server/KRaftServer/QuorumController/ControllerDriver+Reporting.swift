@@ -3,7 +3,7 @@ internal import Model
 internal import Telemetry
 
 extension ControllerDriver {
-    /// Logs the outcome of a timer task.
+    /// Logs the outcome of one of the controller's periodic tasks, such as fencing brokers or balancing leaders.
     func report(_ event: Controller.TimerTaskOutcome) {
         switch event {
         case .nothing, .noOp: break

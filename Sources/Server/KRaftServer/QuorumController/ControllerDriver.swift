@@ -171,10 +171,10 @@ extension ControllerDriver {
     private static let overloaded = ControllerError(
         .requestTimedOut, "The controller is overloaded")
 
-    /// Validates the records, appends them to the log and applies them to the controller's uncommitted state.
+    /// Validates the records, appends them to the metadata log and applies them to the controller's uncommitted state.
     ///
-    /// - Throws: NOT_CONTROLLER if the append failed, or if the records would fence or replace a broker whose latest
-    ///   heartbeat the controller has not handled yet. The caller may retry.
+    /// - Throws: NOT_CONTROLLER if the append failed. The same error is thrown if the records would fence or replace a
+    ///   broker that has a heartbeat waiting for the controller. The caller may retry.
     private func append(_ list: [MetadataRecord], at firstOffset: Offset? = nil)
         throws(ControllerError)
     {

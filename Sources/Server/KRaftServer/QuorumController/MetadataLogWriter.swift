@@ -21,7 +21,8 @@ package protocol MetadataLogWriter: AnyObject {
     func raiseKRaftVersion(
         to level: Int16, _ completion: @escaping (Result<Offset, ControllerError>) -> Void)
 
-    /// Appends records in one operation. The records are reported as committed later, or never.
+    /// Appends records to the metadata log in one operation. The quorum listener is notified later if the records are
+    /// committed, but they may also never be committed.
     ///
     /// - Parameters:
     ///   - versions: The record versions that every node of the cluster can read.

@@ -10,11 +10,12 @@ internal import ServerCore
 internal import Wire
 
 extension RequestScope {
-    /// Passes a quorum request to the Raft state machine on the quorum loop and sends its response.
+    /// Passes a quorum request to the Raft state machine on the quorum's event loop, and sends the response.
     ///
     /// - Parameters:
     ///   - request: The Raft request, or nil if the message does not address the metadata partition.
-    ///   - translate: Converts the Raft response to a message. Returning nil, for a mismatched response type, traps.
+    ///   - translate: Converts the Raft response to a protocol message. The closure returns nil if the response type
+    ///     does not match the request, and this method then traps.
     ///   - errorResponse: Builds the response to send if `request` is nil.
     func handleQuorumRequest<Response: ResponseMessage>(
         _ request: Raft.Request?, clusterID: String?,

@@ -159,7 +159,8 @@ private struct FlattenedProduceRequest {
                 let outcome = outcomes[position]
                 entry.partitionResponses.append(.init(partition.index, outcome, version))
                 if outcome.error != .none, entry.name.isEmpty {
-                    // Set the name for the server log. This version of the response encodes only the topic ID.
+                    // Set the topic name, so that the server log can show the name with the error. The client does not
+                    // receive the name, because this version of the response encodes only the topic ID.
                     entry.name = image.topic(TopicID(topic.topicID))?.name ?? ""
                 }
                 if version >= currentLeaderFrom { leaders.add(outcome.currentLeader) }

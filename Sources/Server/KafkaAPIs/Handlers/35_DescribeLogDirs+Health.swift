@@ -39,8 +39,8 @@ extension DescribeLogDirsHandler {
 }
 
 extension Shard {
-    /// The maximum time for which a health request waits for a pending scan of the set-aside store. The scans run once
-    /// a second.
+    /// The maximum time for which a health request waits for a pending scan of the set-aside store, which keeps records
+    /// that were removed from the logs. The scans run once a second.
     private static let scanWaitMax = Duration.milliseconds(1_500)
 
     /// Measures the disk usage, and calls `done` on this shard's loop with the node's health data, encoded as a tagged

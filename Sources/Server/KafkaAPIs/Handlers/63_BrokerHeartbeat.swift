@@ -21,8 +21,8 @@ internal import WireMessages
 /// The controller handles every heartbeat. If it is too busy to respond, the quorum loop responds from the
 /// `BrokerSessionTable` instead.
 enum BrokerHeartbeatHandler {
-    /// How long a heartbeat waits for the controller. After this time, the quorum loop responds from the
-    /// `BrokerSessionTable`.
+    /// How long a heartbeat waits for the controller's response. After this time, the quorum's event loop answers the
+    /// heartbeat without the controller, using the session state in the `BrokerSessionTable`.
     private static let controllerWaitMax = Duration.milliseconds(100)
 
     /// The pending response to one heartbeat. Both the controller and the quorum loop can produce a response, and only
@@ -45,7 +45,8 @@ enum BrokerHeartbeatHandler {
         guard let quorum = scope.shard.quorum, let sessions = quorum.sessions else {
             return scope.context.closeConnection()
         }
-        // Remember the broker, because the loss of its heartbeat connection is the earliest sign that it has failed.
+        // Store the sender's broker ID in the connection, because the loss of a broker's heartbeat connection is the
+        // earliest sign that the broker has failed.
         scope.connection?.heartbeatSender = BrokerID(request.brokerID)
         let heartbeat = sessions.enqueue(parse(request), at: scope.shard.context.loop.clock)
         let pending = PendingResponse(scope.context)

@@ -2,25 +2,32 @@ package import Model
 internal import Ports
 internal import Synchronization
 
-/// The threads of one log directory that compact, scrub and repair logs (`log.cleaner.threads`, decision 0510).
-/// A thread starts on its first use. Usable from any thread.
+/// The threads of one log directory that compact, scrub and repair logs (`log.cleaner.threads`, decision 0510). A
+/// thread starts on its first use. Usable from any thread.
 ///
-/// The pool runs the steps of different logs in parallel, and gives two ordering guarantees:
+/// Each compaction, scrub or repair is a job that consists of blocking steps. The pool runs the steps of different logs
+/// in parallel, and gives two ordering guarantees:
 ///
 /// - The steps of one log run in order, even if the number of threads changes. An aborted job therefore removes its
 ///   `.cleaned` files before the next job creates files with the same names.
-/// - A step starts after the work that the directory's background thread has already queued. A compaction therefore
-///   cannot drop a tombstone while the removal of a segment with the deleted value is still pending.
+/// - A step starts after the work that the directory's background thread has already queued, such as the removal of
+///   segment files. A compaction therefore cannot drop a tombstone while the removal of a segment with the key's old
+///   value is still pending.
 ///
-/// The queues need no limit, because each job has one step in flight, and each data loop runs few jobs at a time.
+/// The threads' queues need no size limit, because each job has one step in flight, and each event loop runs few jobs
+/// at a time.
 package final class CleanerThreadPool: Sendable {
     private struct State {
-        /// The started threads, each with its number of queued or running steps.
+        /// The threads that have been started. Each entry also counts the steps of compactions, scrubs and repairs that
+        /// are queued or running on its thread.
         var threads: [(flusher: any Flusher, stepCount: Int)] = []
-        /// The logs with queued or running steps. The key is the name, because a recreated topic reuses the paths.
+        /// The thread and the step count of each log that has queued or running steps. The key is the topic name and
+        /// the partition, and not the topic ID, because a recreated topic uses the same file paths as the deleted
+        /// topic.
         var logs: [TopicPartition: (thread: Int, stepCount: Int)] = [:]
 
-        /// Returns the index of the least busy thread below `threadCount`, or nil if another thread should start.
+        /// Returns the index of the least busy thread among the first `threadCount` threads. Returns nil if no thread
+        /// is idle and fewer than `threadCount` threads exist, in which case the caller should start another thread.
         func leastBusyThread(threadCount: Int) -> Int? {
             let best = threads.indices.prefix(threadCount).min {
                 threads[$0].stepCount < threads[$1].stepCount
@@ -41,10 +48,10 @@ package final class CleanerThreadPool: Sendable {
         self.makeThread = makeThread
     }
 
-    /// Runs one blocking step for the log `name`.
+    /// Runs one blocking step of a compaction, a scrub or a repair of the log `name` on a thread of the pool.
     ///
-    /// - Parameter threadCount: The current value of `log.cleaner.threads`. The value 0 disables only compaction, so
-    ///   the pool then uses one thread.
+    /// - Parameter threadCount: The current value of `log.cleaner.threads`. The value 0 disables compaction, but not
+    ///   scrubbing and repair, so the pool still uses one thread.
     package func perform(
         for name: TopicPartition, threadCount: Int, _ step: @escaping @Sendable () -> Void
     ) {

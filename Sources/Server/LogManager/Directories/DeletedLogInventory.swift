@@ -13,8 +13,8 @@ package final class DeletedLogInventory: Sendable {
         case keep
         /// The topic is being undeleted, so its logs are released only if the disk is completely full.
         case keepUnlessFull
-        /// The controller has suspended deletions on this broker after a quorum recovery, so the logs are kept even if
-        /// the disk is full.
+        /// The logs of the deleted topic are kept even if the disk is full, because the controller has suspended
+        /// deletions on this broker after a quorum recovery.
         case hold
         case release
     }

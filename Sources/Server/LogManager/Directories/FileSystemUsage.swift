@@ -1,9 +1,10 @@
 package import Ports
 
-/// The free bytes and inodes of a file system, and the one rule that decides when either of them is scarce
-/// (docs/design/storage.md).
+/// The free bytes and free inodes of a file system. This type is the only place that defines when bytes or inodes count
+/// as scarce (docs/design/storage.md).
 package struct FileSystemUsage: Equatable, Sendable {
-    /// The scarcity of bytes or inodes. At each higher level, the node deletes more of the data that it need not keep.
+    /// How scarce the free bytes or inodes of a file system are. The higher the level, the more kinds of dispensable
+    /// files the node deletes.
     enum Pressure: Comparable {
         case ample
         /// The node removes the files that it can lose without harm:
@@ -11,7 +12,8 @@ package struct FileSystemUsage: Equatable, Sendable {
         /// - copies of removed records (set-aside entries) whose removal from the log has lost no data
         /// - local segments that are also in tiered storage
         case low
-        /// The node also removes the retained logs of deleted topics, oldest first.
+        /// In addition to the files that it removes at the level `low`, the node removes the logs of deleted topics
+        /// that it has retained for an undeletion, oldest first.
         case critical
     }
 

@@ -4,11 +4,12 @@ internal import Model
 package import Ports
 package import ServerCore
 
-/// The marker file that records where a log directory was last used by a registered broker. Its name holds a hash of
-/// the host name, the listeners and the directory's path.
+/// The marker file that records the host and path at which a registered broker last used a log directory. The file's
+/// name contains a hash of the host name, the listeners and the directory's path.
 ///
-/// A copy of the directory has the same directory ID as the original, and its broker may advertise the same address.
-/// The marker shows that such a process is not simply a restart of the registered broker (docs/design/replication.md).
+/// A copy of the log directory has the same directory ID as the original, and a broker that starts on the copy may
+/// advertise the same address. The marker file distinguishes such a broker from a restart of the registered broker
+/// (docs/design/replication.md).
 package struct LocationMarker: Sendable {
     private static let prefix = ".martlet_location."
     private static let hostNamePath = "/proc/sys/kernel/hostname"

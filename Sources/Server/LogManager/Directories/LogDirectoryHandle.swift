@@ -260,8 +260,8 @@ package final class LogDirectoryHandle: Sendable {
         } catch {
             guard error.isNoSpace else { throw error }
             if markFull() { node.log.error("diskFull", ["directory": path, "cause": error]) }
-            // Create the file even on a full disk. The logs' manifest files will refer to this journal, so the next
-            // startup would treat a missing file as data loss.
+            // Create the journal's file even on a full disk. The logs' manifest files will refer to this journal, so
+            // the next startup would treat a missing journal file as data loss.
             guard try !JournalFile.hasHeader(in: path, on: node.world.fileSystem) else { return }
             try withReserve { () throws(LogError) in try emptyClosedJournal(node) }
         }

@@ -13,7 +13,8 @@ package protocol LogMaintainer: AnyObject, SendableMetatype {
         _ points: [TopicPartition: Offset], in directory: DirectoryID, of round: Int)
     /// Starts a maintenance pass over all logs, unless a pass of the same kind is in progress.
     func begin(_ round: MaintenanceRound)
-    /// Removes the deleted files of the directories that are low on space, without waiting for `file.delete.delay.ms`.
+    /// Immediately removes the files that are waiting for `file.delete.delay.ms`, in each log directory that is low on
+    /// space.
     func endDeleteDelays()
     /// Starts the maintenance passes that close files on all shards, if file descriptors are scarce.
     func releaseDescriptorsIfDue()
@@ -29,7 +30,8 @@ package protocol LogMaintainer: AnyObject, SendableMetatype {
     /// Closes every log, then calls `done` with the offsets to checkpoint and the directories in which a log failed to
     /// close.
     func closeLogs(_ done: @escaping (CheckpointOffsetCollector.Offsets, Set<DirectoryID>) -> Void)
-    /// The incomplete and the damaged logs, by directory. Apache Kafka must not start on these logs.
+    /// For each log directory, the logs that are incomplete or damaged. Apache Kafka must not start on a directory that
+    /// has such a log.
     var handOverObstacles: [DirectoryID: [HandOverObstacle]] { get }
 }
 

@@ -36,8 +36,8 @@ package final class LogWriteBack {
 
     /// The longest time that the preparation of flushes may occupy the event loop at once.
     private static let timeSlice = Duration.milliseconds(2)
-    /// The number of logs that are flushed together while file descriptors are almost exhausted. Each checkpoint may
-    /// open three files before it closes any.
+    /// The maximum number of logs that are flushed together while file descriptors are almost exhausted. The number is
+    /// small because the checkpoint of each log may open three files before it closes any file.
     private static let batchSizeWhenExhausted = 4
 
     private let directory: LogDirectoryHandle
@@ -47,8 +47,8 @@ package final class LogWriteBack {
     private var ownerNumber = 0
     private var jobCount = 0
     private var jobs: [Int: Job] = [:]
-    /// The job of each log whose flush has not begun. Such a flush will also cover the log's next journal entries, so
-    /// these entries need no new job.
+    /// For each log, the queued flush that has not begun yet. That flush will also cover the batches that the log
+    /// writes to the journal in the meantime, so these batches need no further flush job.
     private var waitingJobs: [ObjectIdentifier: Job] = [:]
     /// The job of each log that has a checkpoint in flight. A log has at most one checkpoint in flight.
     private var runningCheckpoints: [ObjectIdentifier: Job] = [:]
@@ -62,7 +62,8 @@ package final class LogWriteBack {
 
     // MARK: Requests
 
-    /// Queues a flush of the replica's log. Call this before the log's batches are submitted to the journal.
+    /// Queues a background flush of the replica's log. The journal keeps its copies of the log's new batches until that
+    /// flush has succeeded. Call this method before these batches are submitted to the journal.
     package func addJournaledCommit(of replica: any FlushableReplica) {
         let job = waitingJob(of: replica)
         if !job.retainsJournal {
@@ -76,21 +77,21 @@ package final class LogWriteBack {
         }
     }
 
-    /// Updates the pace of the background flushes after this event loop has started to make new appends durable in the
-    /// directory.
+    /// Records that this event loop has just started to make new appends durable in the log directory, and starts the
+    /// background flushes that are due. The pace of these flushes depends on the time of the latest such activity.
     package func commitsStarted() {
         lastCommit = loop.now
         advance()
     }
 
-    /// Checkpoints one log without waiting for the other logs of the queue.
+    /// Checkpoints one log immediately, ahead of the other logs that are queued for a background flush.
     package func checkpointNow(_ replica: any FlushableReplica, _ done: @escaping () -> Void) {
         addCheckpoint(of: replica, for: .urgent, done)
         advance()
     }
 
-    /// Checkpoints the logs of `replicas`, so that recovery does not have to validate them. Only the logs that have
-    /// changed enter the queue.
+    /// Checkpoints the logs of `replicas`, so that log recovery does not have to validate their records after a crash.
+    /// This method queues a flush only for the logs that have changed.
     package func checkpoint(_ replicas: [any FlushableReplica], _ done: @escaping () -> Void) {
         var remaining = replicas.count + 1
         let ended = {
@@ -182,7 +183,8 @@ package final class LogWriteBack {
             }
         }
         if !flushes.isEmpty { writeTails(of: flushes) }
-        // Continue in a later iteration, so that a long series of logs without changes does not recurse.
+        // Continue in a later event loop iteration. A direct call would recurse deeply if many consecutive logs had
+        // nothing to flush.
         LoopBound((self, finished, rest), on: loop).post { writeBack, finished, rest in
             writeBack.finish(finished)
             if !rest.isEmpty { writeBack.flush(rest) }
@@ -201,7 +203,8 @@ package final class LogWriteBack {
         return job.retainsJournal && !directory.isOffline ? job.log.prepareWriteBack() : nil
     }
 
-    /// Returns the flush that a checkpoint needs, or nil if it needs no flush or has failed.
+    /// Prepares a checkpoint of the replica's log, and returns the flush that the checkpoint needs. Returns nil if the
+    /// log needs no flush, if the replica is offline or has left this directory, or if the preparation has failed.
     private func prepareCheckpoint(of replica: any FlushableReplica) -> FlushRequest? {
         guard !directory.isOffline, !replica.isOffline, replica.directory === directory else {
             return nil
@@ -259,7 +262,8 @@ package final class LogWriteBack {
             if PartitionSyncRequest.complete(requests, failure, in: writeBack.directory) {
                 return writeBack.writeManifests(of: jobs)
             }
-            // The sync has failed because one of the logs was renamed. Repeat the flushes at once.
+            // The sync has failed because one of the logs was deleted or moved in the meantime, which has renamed its
+            // directory. Repeat all of these flushes at once.
             for job in jobs { writeBack.requeue(job, for: .urgent) }
             writeBack.advance()
         }
@@ -304,7 +308,8 @@ package final class LogWriteBack {
                     job.replica.manifestSynced(sync)
                 }
             }
-            // Ignore a missing manifest, because its log was renamed. No record depends on this sync for durability.
+            // Ignore a missing manifest file, which means that the log's directory was renamed in the meantime. The
+            // log's records are durable even without this sync of the manifest file.
             if let failure, failure.kind != .notFound {
                 jobs[0].replica.syncFailed(failure, in: writeBack.directory)
             }
@@ -324,8 +329,9 @@ package final class LogWriteBack {
 
     /// Removes the jobs whose logs are flushed, or whose directory has failed.
     private func finish(_ finished: [Job]) {
-        // Close the journal of a failed directory first, so that finishing the jobs releases no entries whose segments
-        // are unsynced. The thread that has detected the failure may not have closed the journal yet.
+        // If the directory has failed, close its journal first. Otherwise finishing the jobs would let the journal
+        // discard batches that are not synced in their segments. The thread that has detected the failure may not have
+        // closed the journal yet.
         if directory.isOffline { directory.journal?.close() }
         for job in finished {
             let key = ObjectIdentifier(job.log)

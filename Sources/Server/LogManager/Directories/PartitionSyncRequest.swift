@@ -7,13 +7,15 @@ package protocol FlushableReplica: AnyObject {
     var log: PartitionLog { get }
     var directory: LogDirectoryHandle { get }
     var isOffline: Bool { get }
-    /// Handles an error from preparing a flush.
+    /// Handles an error that has occurred while the event loop was preparing a flush of the replica's log.
     func storageFailed(_ error: LogError)
-    /// Handles a failed write of a flush. `directory` may be a former directory of the replica.
+    /// Handles a write error that has occurred during a flush of the replica's log. The replica may have moved from
+    /// `directory` to another log directory since the flush began.
     func flushWriteFailed(_ error: LogError, in directory: LogDirectoryHandle)
-    /// Takes the log directory offline.
+    /// Handles a failed sync of the replica's log by taking the log directory offline.
     func syncFailed(_ error: FileError, in directory: LogDirectoryHandle)
-    /// Applies a completed flush. `log` may be a former log of the replica.
+    /// Updates the replica's state after a flush of `log` has completed. The replica may have replaced `log` with
+    /// another log since the flush began.
     func flushCompleted(_ ticket: FlushRequest, of log: PartitionLog)
     /// Handles the completed sync of a log's manifest file. The replica may have replaced that log with another log in
     /// the meantime.
@@ -38,10 +40,11 @@ package struct PartitionSyncRequest {
     /// True if the log was deleted or its replica moved to another directory.
     private var isLogClosed: Bool { log.isClosed }
 
-    /// Reports the result of a sync to the partitions of `group`. Returns false if the caller must sync them again.
+    /// Reports the result of a sync to the partitions of `group`. Returns false if the caller must sync these
+    /// partitions again.
     ///
-    /// The sync fails with `notFound` if a log was deleted or moved while its directory entries were waiting to be
-    /// synced. This is not a failure of the log directory.
+    /// The sync fails with `notFound` if a log was deleted or moved before the sync of its file system directory could
+    /// run. That error is not a failure of the log directory, so this method only returns false.
     package static func complete(
         _ group: [Self], _ failure: FileError?, in directory: LogDirectoryHandle
     )
@@ -61,7 +64,8 @@ package struct PartitionSyncRequest {
             partition.syncFailed(failure, in: directory)
             return
         }
-        // A sync that follows a failed sync succeeds without writing the failed pages, so it proves nothing.
+        // Ignore a successful sync in an offline directory, where an earlier sync may have failed. After a failed sync,
+        // the next sync succeeds without writing the failed pages, so it does not prove durability.
         guard !directory.isOffline else { return }
         partition.flushCompleted(ticket, of: log)
     }

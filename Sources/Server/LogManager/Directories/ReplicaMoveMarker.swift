@@ -23,7 +23,7 @@ package struct ReplicaMoveMarker: Hashable, Sendable {
         self.sourcePath = sourcePath
     }
 
-    /// Parses a marker's file name. Returns nil for other files.
+    /// Parses the name of a replica move marker file. Returns nil if `fileName` is not the name of such a file.
     package init?(fileName: String, in sourcePath: String) {
         let parts = fileName.split(separator: ".", omittingEmptySubsequences: false)
         guard parts.count == 4, parts[0] == Self.prefix,

@@ -10,7 +10,8 @@ package struct LockedLogDirectory: Sendable {
     package let directory: LogDirectory
     package let handle: LogDirectoryHandle
 
-    /// Keeps Apache Kafka from starting on the directory (decision 0508). Blocks on disk I/O.
+    /// Creates the `KafkaGuard`, a subdirectory that keeps Apache Kafka from starting on this log directory (decision
+    /// 0508). Blocks on disk I/O.
     package func createGuard(_ node: Node) throws(LogError) {
         try handle.withReserve { () throws(LogError) in
             try directory.createGuard(salt: node.newJournalSalt())

@@ -22,7 +22,8 @@ final class WriteBackScheduler: Sendable {
         var queue = Queue()
         var owners: [LoopBound<LogWriteBack>] = []
         var lastCommit = Instant.zero
-        /// The time of the earliest pending timer.
+        /// The time at which the earliest pending timer for starting background flushes fires, or nil if no timer is
+        /// set.
         var wakeTime: Instant?
         var isStopping = false
         var isClosed = false
@@ -41,9 +42,9 @@ final class WriteBackScheduler: Sendable {
         }
     }
 
-    /// Queues a flush of a log, or adds another reason to a flush that is already queued. If the reason is
-    /// `journaledCommit`, the journal discards none of the entries that it writes from now on until this flush has
-    /// succeeded.
+    /// Queues a flush of a log, or adds another reason to a flush that is already queued. The reason `journaledCommit`
+    /// means that the log is about to write batches to the journal. The journal then keeps all entries that it writes
+    /// from now on, until this flush has succeeded.
     func add(_ id: EntryID, for reason: Queue.Reason, now: Instant) {
         state.withLock { state in
             let position = reason == .journaledCommit ? journal?.retainGroups() : nil
@@ -76,8 +77,9 @@ final class WriteBackScheduler: Sendable {
     /// is needed. When that timer fires, the caller calls this method again and passes the returned time as
     /// `firedTimer`.
     ///
-    /// - Parameter load: The directory's load. This method adds the journal's usage to it. `load.lastCommit` may be
-    ///   outdated.
+    /// - Parameter load: The directory's load as measured by the calling event loop. This method also takes the
+    ///   journal's utilization into account. `load.lastCommit` may be outdated, because the scheduler uses the latest
+    ///   value that any event loop has passed.
     func advance(under load: Queue.Load, firedTimer: Instant?, now: Instant) -> Instant? {
         var load = load
         load.pressure = max(load.pressure, journal?.usedFraction ?? 0)

@@ -13,10 +13,11 @@ internal import Telemetry
 /// directory's background thread, so that a hung disk blocks no event loop.
 package final class DiskSpaceMonitor: Sendable {
     private static let interval = Duration.seconds(1)
-    /// The number of checks between two retention passes while a directory is low on space. A full directory causes a
-    /// pass in every check.
+    /// While a directory is low on space, the monitor triggers log retention once per this number of disk space checks.
+    /// While a directory is full, the monitor triggers log retention in every check.
     private static let checksPerRetentionPass = 10
-    /// How long `refresh` waits for a directory whose background thread is busy.
+    /// How long `refresh` waits for the measurement of a directory's free space. The measurement can be late if the
+    /// directory's background thread is busy.
     private static let refreshTimeout = Duration.milliseconds(500)
 
     private let node: Node
@@ -102,7 +103,8 @@ package final class DiskSpaceMonitor: Sendable {
             guard error.isResourceShortage else {
                 return directory.fail(error, log: node.log, notifying: shards[0])
             }
-            // The disk is intact. Without a journal, each log syncs its own files.
+            // The journal could not be opened for lack of a resource, so the disk is intact and the directory stays
+            // online. Without a journal, each log makes its appends durable by syncing its own files.
             node.log.error("journalOpenFailed", ["directory": directory.path, "cause": error])
         }
     }

@@ -5,12 +5,12 @@ package import Ports
 package import ServerCore
 internal import Telemetry
 
-/// Detects log directories whose syncs do not complete, and moves load away from them until they do. Runs on the
-/// metadata loop.
+/// Detects log directories whose syncs do not complete, and moves load away from these directories until the syncs
+/// complete. Runs on the metadata loop.
 ///
-/// A stall is temporary: the directory stays online, and no sync is assumed to have succeeded before it returns. If the
-/// broker as a whole cannot work, it requests to be fenced. If other directories are healthy, only the replicas in the
-/// stalled directory leave their ISRs. See docs/design/storage.md.
+/// The monitor treats such a stall as temporary, so the directory stays online. A sync never counts as successful
+/// before it has returned. If the stall keeps the whole broker from working, the broker requests to be fenced. If other
+/// directories are healthy, only the replicas in the stalled directory leave their ISRs. See docs/design/storage.md.
 package final class DiskStallMonitor {
     static let interval = Duration.seconds(1)
 

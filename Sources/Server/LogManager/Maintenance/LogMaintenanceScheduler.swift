@@ -88,9 +88,9 @@ package final class LogMaintenanceScheduler {
 
     // MARK: Journals
 
-    /// Empties all journals, and then calls `done` with the directories whose journal still has entries to replay. The
-    /// open logs have already been synced, but the journal may still have the only durable copy of some batches of a
-    /// deleted log.
+    /// Flushes the logs so that all journals become empty. Then calls `done` with the directories whose journal could
+    /// not be emptied and must be replayed at the next startup. This step is needed although the open logs have already
+    /// been synced, because a journal may still have the only durable copy of some batches of a deleted log.
     private func drainJournals(_ done: @escaping (Set<DirectoryID>) -> Void) {
         let ids = directories.map(\.handle.id)
         let collector = ResultCollector<Bool>(count: ids.count) { areEmpty in
@@ -107,7 +107,8 @@ package final class LogMaintenanceScheduler {
         }
     }
 
-    /// Closes the journals and the write-back queues, which refer to the shards.
+    /// Closes each log directory's journal and its scheduler of background flushes, which releases their references to
+    /// the shards.
     package func closeJournals() {
         for open in directories {
             open.handle.journal?.close()
@@ -283,8 +284,8 @@ package final class LogMaintenanceScheduler {
     private func checkpointRecovery() {
         let me = LoopBound(self, on: loop)
         for shard in shards { shard.post { $0.begin(.checkpoints) } }
-        // Delay the write of the checkpoint files, so that the log syncs have time to finish. A shard whose syncs take
-        // longer requests another write when they have finished.
+        // Delay the write of the checkpoint files, so that the log syncs have time to finish. If a shard's syncs take
+        // longer than this delay, the shard requests another write of these files after its syncs have finished.
         loop.scheduleTimer(at: loop.now + Self.recoveryPointDelay) {
             me.take().checkpoint(.recoveryPoint)
         }
@@ -377,8 +378,8 @@ package final class LogMaintenanceScheduler {
 }
 
 extension Log {
-    /// Logs a warning that a directory keeps its `KafkaGuard` after a clean shutdown, so that Apache Kafka cannot start
-    /// on it.
+    /// Logs a warning that Apache Kafka cannot start on a log directory despite a clean shutdown. Because of
+    /// `obstacles`, the directory keeps its `KafkaGuard`, the subdirectory that blocks Kafka's startup.
     fileprivate func guardKept(in directory: String, _ obstacles: [HandOverObstacle]) {
         warn(
             "guardKept",

@@ -26,16 +26,19 @@ extension Partition {
             highWatermark: min(highWatermark, summary.endOffset), epochEnds: summary.epochEnds)
     }
 
-    /// Returns the log end offset, and the end offsets of the latest `epochCount` leader epochs in ascending order.
+    /// Returns the log end offset, and the end offsets of the latest `epochCount` leader epochs in ascending order. The
+    /// controller compares the replicas' results to elect a leader.
     ///
     /// An epoch in which this replica led without appending a record is omitted, because such an epoch does not make
     /// the log any more complete.
     ///
     /// No checksum covers the base offset and the leader epoch of a batch, so a damaged log can look longer than an
-    /// intact log. The summary therefore ends before any epoch above the current leader epoch. It also excludes records
-    /// at the end of the log that log recovery has marked as unreliable. If the replica has fetched further records
-    /// after the unreliable records, a leader has confirmed the log's end, and the summary includes the unreliable
-    /// records. Excluding them in that case would let a shorter log win the election.
+    /// intact log. The result therefore excludes two kinds of records:
+    ///
+    /// - The records from the first epoch that is higher than the partition's current leader epoch.
+    /// - The records at the end of the log that log recovery has marked as unreliable. These records are included if
+    ///   the replica has fetched further records after them, because a leader has then confirmed the log's end.
+    ///   Excluding the records in that case would let a shorter log win the election.
     func logSummary(epochCount: Int) -> (endOffset: Offset, epochEnds: [OffsetAndEpoch]) {
         var epochEnds: [OffsetAndEpoch] = []
         let impossibleEpoch = log.epochEntries.first { $0.epoch > assigned.leaderEpoch }

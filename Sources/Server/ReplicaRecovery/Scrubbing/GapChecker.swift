@@ -157,7 +157,8 @@ final class GapChecker {
         }
     }
 
-    /// Fetches the next batches that `comparison` needs, and processes them on the directory's background thread.
+    /// Fetches the next batches that `comparison` needs from `replica`, and checks on the directory's background thread
+    /// whether these batches have records in the local log's offset gaps.
     private func advance(
         _ comparison: GapComparison, with replica: BrokerID, _ check: Check,
         _ completion: @escaping (Outcome) -> Void

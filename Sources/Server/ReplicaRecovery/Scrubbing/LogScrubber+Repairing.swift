@@ -188,8 +188,10 @@ extension LogScrubber {
     }
 
     /// Starts to rebuild the whole log from the leader. Called after the repair of one segment has failed because the
-    /// other replicas' batches did not match the segment. Returns false if no rebuild starts. A rebuild helps only if
-    /// the log has lost a leader epoch, if the segment is missing, or if the segment is compacted.
+    /// other replicas' batches did not match the segment. Returns false if no rebuild starts.
+    ///
+    /// A rebuild starts only in the cases in which it can help: the log's leader epoch cache may lack an epoch, the
+    /// segment is missing, or the segment is compacted.
     private func beginRebuild(
         _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
         after mismatch: SegmentRepair.Mismatch

@@ -59,8 +59,8 @@ final class LogScrubber {
     private static let urgentMax = 64
     private static let recheckDelay = Duration.seconds(1)
     private var isRecheckScheduled = false
-    /// The partitions whose logs are being synced, so that the scrubber can check a segment in which a read has found
-    /// corruption.
+    /// The partitions for which the scrubber is waiting for a checkpoint. A read has found corruption in a segment of
+    /// each of these partitions, and the scrubber can check that segment only after the checkpoint has synced it.
     private var checkpointing: Set<PartitionKey> = []
     /// The segment faults that the scrubber has logged and that are not resolved yet.
     let findings: ScrubFindings
@@ -111,9 +111,9 @@ final class LogScrubber {
         if runs[partition.directory.id] == nil { scrubNext(in: partition.directory) }
     }
 
-    /// Returns the next segment in `directory` in which a read has found corruption, and which is therefore checked
-    /// before the regular scrub continues. Data above the checkpointed recovery point cannot be checked, so this method
-    /// requests a checkpoint for such data.
+    /// Returns the next segment in `directory` in which a read has found corruption. The scrubber checks such segments
+    /// before it continues the regular scrub. The scrubber cannot check data above the checkpointed recovery point, so
+    /// this method requests a checkpoint if the segment has such data.
     private func nextUrgent(in directory: LogDirectoryHandle) -> SegmentScrub? {
         for segment in urgent where replicaManager.partitions[segment.key]?.directory === directory
         {

@@ -23,7 +23,8 @@ final class SegmentRepair {
 
     /// The reason why another replica's batches cannot replace the corrupt range.
     enum Mismatch {
-        /// The other replica does not have the original batches.
+        /// The other replica's batches do not have the offsets of the corrupt batches, for example because that replica
+        /// has compacted its log.
         case batches
         /// The other replica's batches have a leader epoch that the local leader epoch cache does not expect. The local
         /// log may have lost that epoch together with its corrupt batches.
@@ -179,8 +180,9 @@ final class SegmentRepair {
                     cause =
                         "the replica may not have the original batches, for example because of compaction"
                 }
-                // The local leader epoch cache may be wrong. Its file has no checksum, and log recovery cannot detect
-                // an epoch that begins within corrupt batches.
+                // If the fetched batches have an unexpected leader epoch, the local leader epoch cache may be wrong.
+                // The cache's file has no checksum, and log recovery cannot detect an epoch that begins within corrupt
+                // batches.
                 if case .unexpectedEpoch = error { repair.mismatch = .lostEpoch }
                 repair.dropSource(by: replica, cause, from: offset)
             }

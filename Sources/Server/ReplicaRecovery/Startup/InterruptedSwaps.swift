@@ -24,14 +24,16 @@ struct InterruptedSwaps {
             (contents[directory.id]?.futures ?? []).map { (directory, name: $0.0, path: $0.1) }
         }
         let isComplete = evidence.isComplete(futureLogAt:)
-        // A cancelled move can have left a second future log, which must not be preferred to a complete future log.
+        // Put the complete future logs first, because only the first future log of a partition is promoted. A partition
+        // can have a second, incomplete future log that a cancelled move has left behind.
         futures =
             futures.filter { isComplete($0.path) }
             + futures.filter { areAllDirectoriesOnline && !isComplete($0.path) }
         var present = Set(contents.values.flatMap { $0.logs.map(\.partition) })
         for (directory, name, path) in futures where present.insert(name).inserted {
-            // If the partition has a deleted log, the broker itself removed the current log in order to replace it with
-            // the future log. Otherwise the current log was lost, so the future log may be incomplete.
+            // If the partition has a log that was renamed for deletion, the broker itself removed the current log in
+            // order to replace it with the future log. Otherwise the current log was lost, so the future log may be
+            // incomplete.
             if !evidence.hasDeletedLog(forLogAt: path) {
                 try markAsIncomplete(name, at: path)
             }
@@ -39,8 +41,11 @@ struct InterruptedSwaps {
         }
     }
 
-    /// Moves the old log of each interrupted rebuild into the set-aside store. Call this method after
-    /// `promoteFutureLogs`. Returns the paths of the deleted logs that must not be removed.
+    /// Finds the old logs that a rebuild from the leader was replacing when the process stopped. Moves each old log
+    /// into the set-aside store, which keeps removed records for an operator. Call this method after
+    /// `promoteFutureLogs`.
+    ///
+    /// These old logs are named like deleted logs. The method returns their paths, which the caller must not remove.
     func setAsideRebuiltLogs(_ contents: Contents) -> Set<String> {
         let (evidence, log) = (SwapEvidence(in: contents.values), node.logging.log("storage"))
         var kept: Set<String> = []
@@ -54,8 +59,8 @@ struct InterruptedSwaps {
                     guard let entry else { continue }
                     log.recordsSetAside(entry)
                 } catch {
-                    // A full disk must not prevent the broker from starting. The old log keeps its name, and the next
-                    // startup tries again.
+                    // Continue after the error, because a full disk must not prevent the broker from starting. The old
+                    // log keeps its name, and the next startup tries again to move it into the set-aside store.
                     log.warn("setAsideFailed", ["path": path, "cause": error])
                 }
                 kept.insert(path)
@@ -64,9 +69,9 @@ struct InterruptedSwaps {
         return kept
     }
 
-    /// Returns the deleted logs in `deleted` whose files can be removed now. While a log directory is offline, a
-    /// deleted log is kept if its partition has no current log, because the log that has replaced the deleted log may
-    /// be on the failed disk.
+    /// Returns the paths in `deleted` whose logs can be removed from the disk now. While a log directory is offline, a
+    /// deleted log is kept if its partition has no current log. A move may have replaced that deleted log with a log
+    /// that is now on the failed disk.
     func removable(_ deleted: [String], _ contents: Contents) -> [String] {
         SwapEvidence(in: contents.values)
             .removable(deleted, areAllDirectoriesReadable: areAllDirectoriesOnline)
@@ -81,7 +86,8 @@ struct InterruptedSwaps {
                 newID: LogIdentity(UUID.random { node.world.entropy.next() }),
                 on: node.world.fileSystem, now: now)
             defer { future.closeWithoutSync() }
-            // A future log that was never synced has no topic ID, and becomes a stray log.
+            // A future log that was never synced has no topic ID. Such a log need not be marked as incomplete, because
+            // the startup later turns it into a stray log.
             guard future.topicID != nil else { return }
             try future.markIncomplete()
         } catch .file(let error) {

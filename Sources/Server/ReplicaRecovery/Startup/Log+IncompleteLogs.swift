@@ -3,8 +3,9 @@ internal import Model
 internal import Telemetry
 
 extension Log {
-    /// Logs that log recovery has found that a partition may lack synced records. If the loss is only suspected and no
-    /// record is known to be missing, the event has the level `info` instead of `error`.
+    /// Reports in the server log that a partition may lack records that had been synced, according to log recovery. If
+    /// the loss is only suspected and no record is known to be missing, the event has the level `info` instead of
+    /// `error`.
     func incompleteLogFound(_ opened: PartitionLog, _ loss: ReplicaHealth.Loss) {
         let report = opened.recoveryReport
         let doubt = [RecoveryBranch.manifestLost, .journalNotReplayed].first(

@@ -21,7 +21,8 @@ final class StartupJournalReplay: Sendable {
     private let results: Mutex<[Result<JournalRecovery, LogError>?]>
     private let finished: @Sendable (Results) -> Void
 
-    /// Creates a step that calls `finished` once, on a background thread.
+    /// Creates the startup step that replays the journals of `directories`. The step calls `finished` once, on a
+    /// background thread.
     init(
         of directories: [LockedLogDirectory], guarded: Set<DirectoryID>, node: Node, now: Timestamp,
         finished: @escaping @Sendable (Results) -> Void
@@ -71,8 +72,8 @@ final class StartupJournalReplay: Sendable {
                 return try attempt()
             }
         }
-        // Free more of the disk reserve, because the replay may have used the space that was freed for opening the
-        // logs.
+        // Opening the logs needs free disk space, and the journal replay may have used the space that was released for
+        // that purpose. Release more of the disk reserve.
         if directory.isFull, !recovery.restoredLogs.isEmpty {
             do throws(FileError) { try reserve.releaseForOpeningLogs() } catch {
                 throw .file(error)

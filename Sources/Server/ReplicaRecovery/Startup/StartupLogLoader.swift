@@ -35,7 +35,7 @@ package final class StartupLogLoader: Sendable {
         var duplicateLogs: Set<TopicPartition> = []
         /// The logs of each directory that have the `-delete` suffix and are not retained for an undeletion.
         var discarded: [DirectoryID: [String]] = [:]
-        /// The number of directories that have not finished the current step.
+        /// The number of log directories that have not finished the current step of the startup's log loading.
         var pendingDirectoryCount: Int
         var errorMessage: String?
         /// True if synced data is missing from a log.
@@ -145,9 +145,9 @@ package final class StartupLogLoader: Sendable {
             return
         }
         let file = RegistrationFile(in: open.handle.path, on: node.world.fileSystem)
-        // The shutdown was clean only if the registration file holds no broker epoch, because a controlled shutdown
-        // removes the epoch from that file. If the file has an epoch, a copy of a running broker's directory may have
-        // been restored over this directory.
+        // Despite the clean shutdown marker, the shutdown counts as clean only if the registration file holds no broker
+        // epoch, because a controlled shutdown removes the epoch from that file. If the file has an epoch, a copy of a
+        // running broker's directory may have been restored over this directory.
         if file.read() == nil { state.withLock { _ = $0.cleanDirectories.insert(open.handle.id) } }
         do throws(FileError) {
             try file.replace(
@@ -332,8 +332,8 @@ package final class StartupLogLoader: Sendable {
     ) {
         let handle = open.handle
         let (report, loss) = (opened.recoveryReport, opened.health.loss)
-        // Do not record the offsets as missing if log recovery has set committed records aside, because that loss has
-        // already been reported.
+        // Do not record the offsets as missing if log recovery has moved committed records from the log into the
+        // set-aside store. Log recovery has already reported the loss of these records.
         if report.setAside.allSatisfy({ $0.impact != .committed }),
             loss != nil || opened.logEndOffset < contents.highWatermarks[name] ?? .zero
         {
@@ -356,8 +356,9 @@ package final class StartupLogLoader: Sendable {
     }
 
     /// Handles a log without a topic ID. A log that was never synced becomes a stray log, because it may belong to a
-    /// deleted topic, and a new topic with the same name must not use it. A log that was synced has only lost its
-    /// `partition.metadata` file. Such a log stays in place, so that the topic with the log's name can use it.
+    /// deleted topic, and a new topic with the same name must not use it. A log that was synced once had a topic ID,
+    /// and has only lost its `partition.metadata` file. Such a log stays in place, so that the topic with the log's
+    /// name can use it.
     private func handleMissingTopicID(
         _ name: TopicPartition, _ opened: PartitionLog, _ contents: LogDirectory.Contents,
         _ open: LockedLogDirectory
@@ -443,8 +444,9 @@ package final class StartupLogLoader: Sendable {
         }
     }
 
-    /// Removes a future log without a topic ID, which a power loss before its first sync leaves behind. The future log
-    /// stays if the partition has no current log, because it may then be the only copy.
+    /// Removes a future log that has no topic ID. Such a log results from a power loss before the log's first sync. The
+    /// future log stays if the partition has no current log, because the future log may then be the only copy of the
+    /// records.
     private func removeUnusableFuture(of name: TopicPartition, at path: String) {
         let logs = state.withLock { $0.contents }.values.lazy.flatMap(\.logs)
         guard logs.contains(where: { $0.partition == name }) else {

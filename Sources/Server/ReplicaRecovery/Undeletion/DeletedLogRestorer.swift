@@ -7,17 +7,19 @@ package import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// The component that retains a shard's logs when their topic is deleted, and puts them back when the topic is
+/// The component that retains a shard's logs when their topic is deleted, and puts these logs back when the topic is
 /// undeleted (docs/design/replication.md and decision 0154).
 ///
-/// Its decisions depend only on the current metadata image and on the files. After a restart it therefore retains every
-/// log of a deleted topic that it finds, and starts an interrupted restore from the beginning.
+/// The restorer's actions depend only on the current metadata image and on the files on disk. After a restart, the
+/// restorer therefore retains every log of a deleted topic that it finds, and repeats an interrupted restore from the
+/// beginning.
 package final class DeletedLogRestorer: DeletedLogListener {
     /// The restore of one replica's log.
     final class Restore {
         /// A restore moves through these steps in order, and may skip to `finished` from any of them.
         enum Step {
-            /// The restore waits until no shard uses the topic's name, and until the log is in the set-aside store.
+            /// The restore waits until no shard uses the topic's name, and until the deleted topic's log has been moved
+            /// into the set-aside store, which retains such logs.
             case waiting
             /// The directory's background thread recovers the log, or syncs its move out of the store.
             case working
@@ -167,8 +169,9 @@ package final class DeletedLogRestorer: DeletedLogListener {
         guard !startsEmpty.contains(key) else { return false }
         let deleted = context.image.deletedTopic(owningLogsOf: key.topicID)
         let source = PartitionKey(deleted?.id ?? key.topicID, key.partition)
-        // If the topic is undeleted with a new topic ID, its old log may belong to another shard. That shard may not
-        // have processed the topic's deletion and retained the log yet.
+        // If the topic is undeleted with a new topic ID, its old log may belong to another shard, because the topic ID
+        // determines the shard. That shard may not have processed the topic's deletion yet, in which case the old log
+        // is not yet listed as retained.
         let mayBeOnOtherShard = source != key && !state.reliesOnData(of: context.nodeID)
         guard mayBeOnOtherShard || replicaManager.storage.deletedLog(source)?.log.hasFiles == true
         else { return false }

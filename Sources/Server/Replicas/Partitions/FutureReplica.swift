@@ -9,16 +9,17 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The driver that writes a replica's future log, for a move to another log directory (KIP-113) or for a rebuild. The
-/// future log copies the current log and replaces it once it has caught up, as with Kafka's
-/// `ReplicaAlterLogDirsThread`. The partition's `ReplicaLifecycle` holds the state of the operation. Confined to the
-/// partition's loop.
+/// The driver that writes a replica's future log, for a move to another log directory (KIP-113) or for a rebuild from
+/// the leader. As with Kafka's `ReplicaAlterLogDirsThread`, the driver copies the current log into the future log, and
+/// the future log replaces the current log once it has caught up. The partition's `ReplicaLifecycle` holds the state of
+/// the operation. Confined to the partition's event loop.
 ///
-/// The source directory's background thread reads one chunk at a time, and the event loop appends it to the future log.
-/// The partition blocks appends between the last chunk and the swap. Producers wait, and fetchers retry. If the target
-/// directory fills up, the copy is deleted so that it does not block other writes to that directory.
+/// The source directory's background thread reads one chunk at a time, and the event loop appends the chunk to the
+/// future log. The partition blocks appends from the last chunk until the future log has replaced the current log.
+/// During that time, producers wait and fetchers retry. If the target directory fills up, the future log is deleted so
+/// that it does not block other writes to that directory.
 ///
-/// In a rebuild, the `ReplicaRebuilder` first supplies the leader's batches.
+/// In a rebuild, the `ReplicaRebuilder` first fills the beginning of the future log with the leader's batches.
 package final class FutureReplica {
     /// The chunk size in bytes. The swap starts only when the copy lags by at most this much.
     static let chunkBytesMax = 1 << 20
@@ -236,8 +237,8 @@ package final class FutureReplica {
             guard let left else { return }
             return try partition.swapLog(for: self, leaving: left, decision)
         }
-        // If the current log's start offset has passed the end of the future log during the sync, the next step
-        // restarts the copy.
+        // The current log's start offset may have passed the end of the future log while the future log was being
+        // synced. In that case, `step` restarts the copying of the current log.
         guard log.logEndOffset >= source.logStartOffset else { return step() }
         let missing = try source.bytes(from: next, upTo: source.logEndOffset)
         guard missing <= Int64(Self.chunkBytesMax) else { return step() }
@@ -280,8 +281,8 @@ package final class FutureReplica {
     private func sourceFailed(_ error: LogError) {
         if error.isCorruption { return waitForRepair(error) }
         partition.storageFailed(error)
-        // Retry later if the directory is still online. A directory stays online if the error was a full disk or a lost
-        // segment.
+        // Retry the read of the current log later if its log directory is still online. The directory stays online if
+        // the error was a full disk or a lost segment.
         guard !partition.directory.isOffline else { return }
         scheduleStep(after: Self.retryBackoff)
     }
@@ -321,8 +322,8 @@ package final class FutureReplica {
                 directory.markFull()
                 return handleTargetFull()
             }
-            // A resource shortage during a rebuild does not take the directory offline, because the current log is in
-            // the same directory as the future log.
+            // A resource shortage during a rebuild does not take the future log's directory offline, because that
+            // directory usually also holds the replica's current log, which would go offline too.
             if rebuilder == nil || !error.isResourceShortage {
                 // Take the directory offline first, so that the future log is not deleted. If the replacement of the
                 // current log has failed halfway, the future log may be the only log that the next startup finds.

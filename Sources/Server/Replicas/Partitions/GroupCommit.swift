@@ -6,13 +6,15 @@ internal import Ports
 internal import ServerCore
 internal import Telemetry
 
-/// The group commit of one event loop, which batches the syncs of its partitions. Here, a *commit* makes a partition's
-/// new appends durable on this broker. Each loop iteration submits the small commits of a log directory to its journal,
-/// and sends one request for the other commits to its flusher. A partition has at most one commit in flight, and its
-/// next commit covers everything that was appended in the meantime.
+/// The group commit of one event loop, which combines the syncs of the loop's partitions. In this class, a *commit*
+/// makes a partition's new appends durable on this broker.
 ///
-/// A partition never waits here for the sync of another partition (docs/design/storage.md). The flusher holds at most
-/// one commit per partition.
+/// In each loop iteration and for each log directory, this class writes the small commits to the directory's journal.
+/// It sends the remaining commits to the directory's flusher thread in one sync request. A partition has at most one
+/// commit in flight, and its next commit covers everything that was appended in the meantime.
+///
+/// This class never makes a partition wait for the sync of another partition (docs/design/storage.md). The flusher
+/// thread holds at most one commit per partition.
 final class GroupCommit {
     /// The sync state of a partition.
     enum SyncState {

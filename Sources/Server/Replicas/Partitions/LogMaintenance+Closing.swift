@@ -88,8 +88,8 @@ extension LogMaintenance {
             let bound = LoopBound((group, ended), on: loop)
             directory.flusher.sync(group.map(\.ticket), on: loop) { failure in
                 var manifests: [SyncPath] = []
-                // A successful sync in an offline directory does not prove durability, because an earlier sync may have
-                // failed.
+                // Do not mark the logs as flushed if the directory is offline. An earlier sync may have failed in that
+                // directory, and a later successful sync then does not prove durability.
                 let isDurable = failure == nil && !directory.isOffline
                 for (partition, ticket) in bound.take().0 where isDurable {
                     let (log, claimed) = (partition.log, partition.log.manifestHead)
@@ -103,8 +103,9 @@ extension LogMaintenance {
                     ended()
                 }
                 guard !manifests.isEmpty else { return finish(failure) }
-                // Sync the manifests in a second step, because a manifest may list batches only after they are synced.
-                // A missing manifest is not an error, because a full disk may have prevented its creation.
+                // Sync the logs' manifest files only after the segments, because a manifest file may declare batches
+                // durable only after these batches are synced. A missing manifest file is not an error, because a full
+                // disk may have prevented its creation.
                 directory.flusher.sync([], paths: manifests, on: loop) {
                     finish($0?.kind == .notFound ? nil : $0)
                 }

@@ -200,8 +200,10 @@ extension Partition {
                 return .appended(outcome, requiredOffset: earlier.lastOffset.next)
             }
         } catch {
-            // An unknown producer may start at any sequence number, because its state may have expired (KIP-360).
-            // With transaction version 2, every transaction has its own epoch and starts at sequence 0 (KIP-890).
+            // Retry the append if the log has rejected an unknown producer's first batch for its sequence number. Such
+            // a producer may start at any sequence number, because its state may have expired (KIP-360). Do not retry
+            // with transaction version 2, in which every transaction has its own epoch and starts at sequence 0
+            // (KIP-890).
             guard case .producer(.outOfOrderSequence) = error, !isProducerAdmitted,
                 part.verification?.addsPartition != true, isFromNewProducer(batch),
                 !followsMissingBatch(batch.header)
@@ -211,8 +213,9 @@ extension Partition {
         }
     }
 
-    /// Returns true if this broker has recently rejected the producer's previous batch with a retriable error. If the
-    /// log accepted the later batch in `header`, the retry of the previous batch would be out of order (decision 0490).
+    /// Returns true if this broker has recently rejected the producer's previous batch with a retriable error. The log
+    /// must then not accept the batch that `header` describes, because the retry of the previous batch would arrive out
+    /// of order (decision 0490).
     private func followsMissingBatch(_ header: RecordBatchHeader) -> Bool {
         guard let epochStart = leader?.epochStart else { return false }
         let rejectionKey = replicaManager.rejectionKey(key, header)

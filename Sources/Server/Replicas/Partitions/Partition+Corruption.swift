@@ -100,9 +100,9 @@ extension Partition {
             stopsAtGaps: isConsumer && settings.cleaning == nil)
     }
 
-    /// Replaces segments of the log with the output of a compaction or a repair, and requests a flush, which adds the
-    /// new segment to the log's manifest file. Returns false and leaves the log unchanged if the job was closed, or if
-    /// the `RemovalPolicy` forbids the rewrite.
+    /// Replaces segments of the log with the new segment that a compaction or a repair has written. Then requests a
+    /// flush, which adds the new segment to the log's manifest file. Returns false and leaves the log unchanged if
+    /// `job` was closed, or if the `RemovalPolicy` forbids the rewrite.
     package func replaceSegments(
         _ group: CleanedSegment, of job: SegmentRewriteJob, _ reason: RemovalReason
     ) throws(LogError) -> Bool {
@@ -111,7 +111,8 @@ extension Partition {
         else { return false }
         replicaManager.maintenance.remove(removal, of: self)
         replicaManager.groupCommit.add(self)
-        // Pass the high watermark to the log again, because a repair may have reloaded the producer state.
+        // A repair may have reloaded the log's producer state. Pass the high watermark to the log again, so that the
+        // reloaded state reflects the current high watermark.
         log.highWatermarkAdvanced(to: highWatermark)
         return true
     }

@@ -91,8 +91,9 @@ extension Partition {
     /// unclean election, because the leader may have missed a deletion of records before that election
     /// (docs/design/replication.md).
     ///
-    /// The follower's offset can also be higher only because its retention has run earlier than the leader's retention.
-    /// The leader therefore deletes only records that it already had before the unclean election.
+    /// A follower's higher offset does not prove a missed deletion: the follower may merely have applied retention
+    /// earlier than the leader. The leader therefore deletes only records that it already had before the unclean
+    /// election.
     func adoptLogStart(ofFollower offset: Offset) {
         guard leader != nil, settings.mayDeleteRecords, !context.isDeletionHeld else { return }
         let history = context.node.replicaHistory

@@ -30,9 +30,10 @@ extension Partition {
 
     /// Returns true if the follower has disk space for fetched records.
     ///
-    /// On a full disk, records of earlier leader epochs may use the reserved space if this replica is in the ISR or the
-    /// ISR is too small. The leader needs the follower to store these records, because a new leader serves all
-    /// committed records only after `min.insync.replicas` replicas have caught up to the start of its epoch.
+    /// On a full disk, records of earlier leader epochs may use the reserved disk space if this replica is in the ISR,
+    /// or if the ISR has fewer than `min.insync.replicas` members. The leader needs the follower to store these
+    /// records: a new leader can serve all committed records only after `min.insync.replicas` replicas have caught up
+    /// to the start of the leader's epoch.
     func hasSpaceAsFollower(for records: SharedBytes) -> Bool {
         guard directory.isFull else { return true }
         guard isReserveAvailable else { return false }
@@ -42,13 +43,14 @@ extension Partition {
         var batches = RecordBatchSequence(records)
         do throws(RecordBatchError) {
             guard isNeeded, let header = try batches.next()?.header else { return false }
-            // In a mirrored log, only control batches may use the reserved space. The rule for earlier leader epochs
-            // cannot apply, because all batches keep the source cluster's epochs and would satisfy it.
+            // Control batches and batches of earlier leader epochs may use the reserved disk space. In a mirrored log,
+            // only control batches may use it. All mirrored batches keep the source cluster's leader epochs, so they
+            // would all count as batches of earlier epochs.
             return header.isControl
                 || !keepsSourceEpochs && header.partitionLeaderEpoch < assigned.leaderEpoch
         } catch {
-            // The batch is corrupt. Report that there is no space. Once the disk has space, the append rejects the
-            // batch.
+            // The fetched batch is corrupt, so it may not use the reserved disk space. Once the disk has free space
+            // again, the regular append detects the corruption and rejects the batch.
             return false
         }
     }

@@ -31,10 +31,10 @@ extension Partition {
             replicaManager.followerListener?.followerOffsetsChanged(self)
             return
         }
-        // If this broker was down when an operator confirmed a quorum recovery, the leader has already resumed
-        // retention. The local records below the leader's log start offset can then no longer be compared with the
-        // leader's log. This broker therefore also removes these records, and keeps a copy of them in the set-aside
-        // store (docs/design/quorum.md).
+        // After a quorum recovery, deletions are suspended until an operator confirms the recovery. If this broker was
+        // down at that confirmation, the leader has already resumed retention. The local records below the leader's log
+        // start offset can then no longer be compared with the leader's log. This broker therefore also removes these
+        // records, and keeps a copy of them in the set-aside store (docs/design/quorum.md).
         let isUnexamined = context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
         let keepsPrefix = !isUnexamined || point > leaderStart
         let target = truncationTarget(removingFrom: keepsPrefix ? point : log.logStartOffset)
@@ -49,8 +49,8 @@ extension Partition {
         try setAside(Removal(reason: reason, impact: impact, offset: target)) {
             [self] destination throws(LogError) in
             if target < highWatermark, mirror == nil {
-                // Without a mirror, committed records diverge only if the leader was elected uncleanly or has lost
-                // data.
+                // The truncation removes committed records. In a topic that is not mirrored, this happens only if the
+                // leader was elected uncleanly or has lost data, so log an error.
                 context.node.log.error(
                     "truncatedBelowHighWatermark",
                     [
@@ -91,8 +91,8 @@ extension Partition {
         try forgetRemovedUnreliableRecords()
     }
 
-    /// Clears the log's record of unreliable offsets if the log no longer contains any of these offsets. The log then
-    /// needs no rebuild for them.
+    /// Log recovery can mark the records from some offset on as unreliable. This method clears that mark if the log no
+    /// longer contains any of these records, so that the mark does not cause a rebuild of the log.
     private func forgetRemovedUnreliableRecords() throws(LogError) {
         guard let first = log.loss?.unreliableOffset,
             max(first, log.logStartOffset) >= log.logEndOffset

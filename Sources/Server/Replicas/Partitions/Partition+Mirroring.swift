@@ -31,8 +31,9 @@ extension Partition {
     /// epochs. The local leader does not add its own epoch to such a log.
     var keepsSourceEpochs: Bool { mirror.map { !$0.topic.phase.isDetached } ?? false }
 
-    /// Returns true if a mirrored log must remove a leader epoch that has no records from its leader epoch cache. With
-    /// that epoch in the cache, the log would reject the source cluster's batches, which have lower epochs.
+    /// Returns true if a mirrored log must remove its latest leader epoch from the leader epoch cache when that epoch
+    /// has no records. With that epoch in the cache, the log would reject the source cluster's batches, which have
+    /// lower epochs.
     ///
     /// A follower whose records have all been deleted keeps the epoch, because that epoch is then the only evidence
     /// that the follower has missed a failback.
@@ -63,8 +64,10 @@ extension Partition {
             || mirror.topic.phase == .stopping && precedesFailover
     }
 
-    /// Returns the largest leader epoch of the log at or below `epoch`, and the end offset of that epoch. A mirrored
-    /// log lacks the leader's own epoch, so every epoch after the log's last epoch ends at the log end offset.
+    /// Returns the log's largest leader epoch at or below `epoch`, and the end offset of that epoch.
+    ///
+    /// A mirrored log contains only the source cluster's epochs, and not the local leader's current epoch. If `epoch`
+    /// is above the last epoch of such a log, the result is therefore that last epoch with the log end offset.
     package func endOffset(of epoch: LeaderEpoch) -> OffsetAndEpoch {
         guard keepsSourceEpochs, epoch > log.latestEpoch ?? .none else {
             return log.endOffset(of: epoch)
@@ -93,7 +96,7 @@ extension Partition {
         }
         // The request writes a transaction marker. This cluster's transactions have no records in a mirrored log, so
         // the marker is normally acknowledged and dropped. Two cases return a retriable error instead:
-        // - A failover is in progress, so another replica may already accept records.
+        // - A failover is in progress. Another replica may already accept records, which would need the marker.
         // - A failback has not yet removed the records that were produced in this cluster. If the failback is
         //   cancelled, these records stay and need the marker.
         return topic.phase == .stopping || mirror.cut.keepsOwnRecords
@@ -134,21 +137,21 @@ extension Partition {
 
     /// Returns the offset to which the log must be truncated in order to remove the records from `offset` on.
     ///
-    /// For a mirrored topic, the result can differ from the usual truncation in two ways, because a failback must also
-    /// undo the effects of the divergent records:
+    /// Normally the result is `offset`, but at least the log start offset. A failback of a mirrored topic must also
+    /// undo the effects of the divergent records that it removes, so the result can differ in two cases:
     ///
-    /// - Compaction may have removed earlier records whose keys the divergent records have overwritten
-    ///   (`mayLackSharedRecords`). In the phase `logTruncation`, the whole log is then removed and copied again.
+    /// - Compaction may have removed earlier records because divergent records have the same keys
+    ///   (`mayLackSharedRecords`). In the mirror phase `logTruncation`, the whole log is then removed and copied again.
     /// - The log start offset may be above `offset`. The truncation then lowers the log start offset, because the
-    ///   source cluster has other records at these offsets.
+    ///   source cluster has different records at these offsets.
     ///
-    /// If a failover interrupts a failback, the first case also removes the whole log of an elected replica, so that
-    /// the failover is reported as incomplete. The failback is over once the mirror has stored a new offset at which a
-    /// failover would truncate the partition (a cut). A failover then keeps the records below that offset.
+    /// If a failover interrupts a failback, a newly elected replica also removes its whole log in the compaction case,
+    /// so that the failover is reported as incomplete. A failback counts as finished once the mirror has stored a new
+    /// truncation offset for future failovers. A later failover keeps the records below that offset.
     func truncationTarget(removingFrom offset: Offset) -> Offset {
         guard let mirror else { return max(offset, log.logStartOffset) }
-        // A failback sets `stableOffset` to zero. The value stays zero until the failback is over and the mirror has
-        // stored a new truncation offset for failovers.
+        // A `stableOffset` of zero indicates an unfinished failback. A failback sets the value to zero, and the value
+        // stays zero until the mirror stores a new truncation offset for future failovers.
         let isInterruptedFailback = follower == nil && mirror.cut.stableOffset == 0
         if mirror.topic.phase == .logTruncation || isInterruptedFailback,
             mayLackSharedRecords(below: offset)
@@ -162,9 +165,10 @@ extension Partition {
     /// the same key. If a cluster mirror truncates the log at `offset`, that key would then be missing.
     func mayLackSharedRecords(below offset: Offset) -> Bool {
         guard let mirror else { return false }
-        // Offset gaps matter only if the truncation belongs to a failback. A replica that was down during the phase
-        // `logTruncation` performs the failback's truncation later, when it returns. In any other truncation, a gap
-        // above `offset` was copied from the source cluster and affects no earlier record.
+        // Offset gaps indicate lost keys only if the truncation belongs to a failback. In any other truncation, a gap
+        // above `offset` was copied from the source cluster and affects no earlier record. A failback normally
+        // truncates in the phase `logTruncation`, but a replica that was down during that phase truncates later, when
+        // it returns.
         let mayBeFailback =
             mirror.topic.phase == .logTruncation || offset.rawValue <= mirror.cut.sharedEndOffset
         return log.cleanedUpTo > offset || mayBeFailback && mayHaveCopiedCompaction(beyond: offset)
@@ -180,9 +184,9 @@ extension Partition {
                 && !hasOnlyMarkers(from: offset)
     }
 
-    /// Returns whether data is lost if the committed batches from `offset` on are removed. The planned failover of a
-    /// cluster mirror (`--switch`) loses no data, because it removes only the markers of transactions that have no
-    /// records.
+    /// Returns the data loss classification for removing the committed batches from `offset` on. The removal loses no
+    /// data if a cluster mirror removes only transaction markers. This is the case in a planned failover (`--switch`),
+    /// which removes only the markers of transactions that have no records.
     func impactOfRemovingCommitted(from offset: Offset) -> SetAsideImpact {
         (isMirrored || precedesFailover) && hasOnlyMarkers(from: offset) ? .noLoss : .committed
     }
@@ -237,8 +241,9 @@ extension Partition {
             var end = Offset(mirror.cut.endOffset)
             if mirror.topic.phase == .stopping { end = try endOfLastBatch(below: end) }
             guard end < log.logEndOffset else {
-                // No record has to be removed. Add the failover's leader epoch to the log, so that `precedesFailover`
-                // becomes false and the log is not truncated again.
+                // No record has to be removed, but `hasRecordsBeyondCut` would still request a truncation. Add the
+                // current leader epoch to the log, which shows that the log has passed the failover (`precedesFailover`
+                // becomes false).
                 try log.beginEpoch(assigned.leaderEpoch)
                 return becomeLeader(assigned, isFromResponse: false)
             }

@@ -101,7 +101,8 @@ extension Partition {
         }
     }
 
-    /// Reports that a future log in `target` has failed. A rebuild also discards its future log, and retries later.
+    /// Handles a failure of the future log in the directory `target`. For a move between log directories, this method
+    /// logs an error. For a rebuild from the leader, `rebuilder` discards the future log and retries later.
     func reportFailure(
         of rebuilder: ReplicaRebuilder?, in target: LogDirectoryHandle, _ error: LogError
     ) {
@@ -158,8 +159,8 @@ extension Partition {
     /// Closes the future log of a move for a clean shutdown, so that the next process can resume the move. Returns the
     /// directory of that log, or nil if the replica has no move that may be resumed. Blocks on disk I/O.
     func suspendMove() -> LogDirectoryHandle? {
-        // Do not keep the future log if the metadata already assigns the replica to the future log's directory. Apache
-        // Kafka would then make the incomplete future log the current log at startup.
+        // Do not keep the future log if the metadata already assigns the replica to the future log's directory. If
+        // Apache Kafka started on these directories, it would make that incomplete future log the current log.
         guard lifecycle.source == .ownLog, let moved = future, !moved.directory.isOffline,
             context.image.partition(key)?.directory(on: context.nodeID) != moved.directory.id
         else { return nil }

@@ -6,14 +6,14 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Runs the two syncs that must precede a follower's truncation. They run on the directory's flusher thread, which
-/// syncs the logs of many partitions together (decision 0509). The first sync covers the batches that so far are
-/// durable only in the journal. The second sync makes the truncation durable in the log's manifest file, which
-/// invalidates the log's journal entries.
+/// Runs the two syncs that must precede a follower's truncation. The syncs run on the directory's flusher thread, which
+/// syncs the logs of many partitions together (decision 0509). The first sync makes the segment files durable for the
+/// batches that so far are durable only in the journal. The second sync durably records the truncation in the log's
+/// manifest file, which invalidates the log's journal entries.
 ///
-/// During the syncs, the follower does not fetch. It keeps its records, so it can still become the leader. If the log
-/// changes between the syncs and the truncation, the truncation repeats a sync on the event loop. Correctness therefore
-/// does not depend on this preparation.
+/// During the syncs, the follower does not fetch. The follower keeps its records, so it can still become the leader. If
+/// the log changes between the syncs and the truncation, the truncation itself repeats a sync on the event loop. This
+/// preparation is therefore only an optimization.
 extension Partition {
     private struct PendingTruncation {
         let offset: Offset
@@ -64,8 +64,8 @@ extension Partition {
         directory.flusher.sync([], paths: sync.paths, on: context.loop) { failure in
             let (partition, pending) = bound.take()
             if failure == nil, !directory.isOffline { partition.manifestSynced(sync) }
-            // Ignore a missing manifest file. Either the log's directory was renamed in the meantime, or the truncation
-            // will write the file again.
+            // Ignore a missing manifest file. Either the log's directory was renamed in the meantime and the file is at
+            // its new path, or the truncation will write the file again.
             if let failure, failure.kind != .notFound {
                 partition.syncFailed(failure, in: directory)
             }
@@ -85,7 +85,8 @@ extension Partition {
         }
     }
 
-    /// Handles an error as the replica fetcher does, and keeps the follower from fetching for a while.
+    /// Logs an error that has occurred during a truncation, and handles a storage error as the replica fetcher does.
+    /// The follower resumes fetching after `truncationRetryBackoff`.
     private func truncationFailed(_ error: LogError) {
         context.node.log.write(
             .warn, "replicaAppendFailed", peer: name.description, ["cause": error])

@@ -72,7 +72,7 @@ extension Partition {
         fetch target: FetchPartitionParams, by follower: BrokerID, brokerEpoch: BrokerEpoch
     ) -> FetchPartitionResult? {
         guard leader != nil, !target.hasDiverged else { return nil }
-        // Check whether the follower may join the ISR only if it is not in the ISR yet.
+        // Evaluate the conditions for joining the ISR only for a follower that is not in the ISR yet.
         let isEligible =
             leader?.inSyncReplicas.contains(follower) == false
             && (!target.isFollowerDiskFull || admitsFullFollower(at: target.fetchOffset))
@@ -192,7 +192,8 @@ extension Partition {
         return place?.isTool != true && !assigned.inSyncReplicas.contains(context.nodeID)
     }
 
-    /// Returns a result that has the offsets of this replica, but no records yet.
+    /// Returns a fetch result that has this replica's high watermark, log start offset and last stable offset, but no
+    /// records yet.
     private func resultWithoutRecords(of target: FetchPartitionParams, for reader: FetchClient)
         -> FetchPartitionResult
     {
@@ -264,10 +265,11 @@ extension Partition {
     package func outgoingChunks(of slice: LogSlice) throws(LogError) -> [OutgoingChunk]? {
         guard !slice.isEmpty else { return [] }
         if slice.reachesTail {
-            // The response would keep the log's in-memory batches allocated until the client reads it. If responses
-            // already use much memory, write the batches now and send them from the file. Skip the write on a full
-            // disk, where it would fail the read. A full directory keeps no further batches in memory, so the memory
-            // stays limited.
+            // The slice includes batches that the log holds only in memory. The response would keep that memory
+            // allocated until the client has read the response. If responses already use much memory, write the batches
+            // to the segment file now and send them from that file. Skip this write on a full disk, where its failure
+            // would fail the fetch. The memory use then stays limited anyway, because the logs of a full directory add
+            // no batches to memory.
             let budget = context.node.responseBudget
             if budget.used >= budget.copyLimit, !directory.isFull { try log.writeTail() }
             return slice.outgoingChunks(verifier(for: slice))
@@ -292,9 +294,9 @@ extension Partition {
         return [.bytes(bytes)]
     }
 
-    /// Returns a verifier that checks the CRCs, base offsets and leader epochs of batches before they are sent. It
-    /// covers only data that has to be read from disk, because only that data passes through this process. A mismatch
-    /// triggers an immediate scrub of the segment.
+    /// Returns a verifier that checks the CRCs, base offsets and leader epochs of batches before they are sent. The
+    /// verifier checks only data that has to be read from disk, because data from the page cache reaches the socket
+    /// without passing through this process. A failed check triggers an immediate scrub of the segment.
     private func verifier(for slice: LogSlice) -> FileRegionVerifier {
         let (owner, key) = (LoopBound(replicaManager, on: context.loop), key)
         let check = log.readCheck(for: slice)

@@ -37,8 +37,9 @@ extension Partition {
         rebuilder?.leaderResponded(highWatermark: leaderHighWatermark)
     }
 
-    /// Returns the end of the last batch in `records` that follows or contains an offset gap, because a tombstone or a
-    /// transaction marker may be missing in that gap. Returns nil if there is no such batch.
+    /// Returns the end offset of the last batch in `records` that follows or contains an offset gap, or nil if there is
+    /// no such batch. Below that offset, this follower may have missed a tombstone or a transaction marker that the
+    /// leader's compaction has removed.
     private func endOfMissedRecords(in records: SharedBytes, leaderHighWatermark: Offset)
         throws(LogError) -> Offset?
     {
@@ -51,7 +52,8 @@ extension Partition {
         var batches: [(offsets: Range<Offset>, recordCount: Int)] = []
         do throws(RecordBatchError) {
             while let batch = try sequence.next() {
-                // Ignore corrupt batches whose offsets do not ascend, because the append rejects them.
+                // Stop looking for offset gaps if the batches' offsets do not ascend. Such batches are corrupt, and the
+                // append will reject them.
                 guard batch.baseOffset < batch.nextOffset,
                     batch.baseOffset >= batches.last?.offsets.upperBound ?? log.logEndOffset
                 else { return nil }
@@ -128,11 +130,11 @@ extension Partition {
         guard let isHighWatermarkCurrent = leader?.isHighWatermarkCurrent else {
             return .failure(.notLeaderOrFollower)
         }
-        // Reject the follower's rebuild in two cases:
-        // - This log has an offset gap that no other replica has confirmed. The gap may be a lost segment whose records
-        //   the follower still has.
-        // - This log was compacted above the high watermark. The follower could not determine which later records have
-        //   replaced the removed records.
+        // This leader refuses to serve a follower's rebuild in two cases:
+        // - The leader's log has an offset gap that no other replica has confirmed as legitimate. The gap may be a lost
+        //   segment whose records the follower still has.
+        // - The leader's high watermark is not current yet, and its log was compacted above that high watermark. The
+        //   follower could not determine which later records have replaced the records that compaction has removed.
         guard log.health.unconfirmedGaps.isEmpty,
             isHighWatermarkCurrent || !log.isCompacted(from: highWatermark)
         else { return .failure(.offsetNotAvailable) }

@@ -30,8 +30,8 @@ extension Partition {
         }
     }
 
-    /// Returns a `Removal` that discards all records and restarts the log at `offset`. It applies to a follower, or to
-    /// an elected replica whose log is behind the remote log.
+    /// Returns a `Removal` that discards all records and restarts the log at `offset`. Two kinds of replicas use such a
+    /// removal: a follower, and a newly elected leader whose local log ends before the log in tiered storage.
     func removalOfWholeLog(restartingAt offset: Offset, impact: SetAsideImpact?) -> Removal {
         let reason: RemovalReason =
             followedLeadership.map { .outsideLeaderLog($0, mayBeCommitted: impact != nil) }
@@ -125,9 +125,9 @@ extension Partition {
     /// store.
     private func impactOfKeeping(_ removal: Removal) -> SetAsideImpact {
         guard context.isDeletionHeld else { return removal.impact ?? .possiblyCommitted }
-        // While deletions are suspended after a quorum recovery, choose the next more severe classification. The normal
-        // classification assumes that the leader was elected from a current ISR. A recovered quorum may have an
-        // outdated ISR, which can include a replica that lacks committed records.
+        // While deletions are suspended after a quorum recovery, classify the removal one level more severely than
+        // `removal.impact`. That value assumes that the leader was elected from a current ISR. A recovered quorum may
+        // have an outdated ISR, so the leader may lack committed records.
         return removal.impact == nil ? .possiblyCommitted : .committed
     }
 
@@ -167,8 +167,8 @@ extension Partition {
 
     // MARK: Logs that recovery has repaired
 
-    /// Prepares a log after log recovery for the replica's role in `state`. A leader keeps the records that recovery
-    /// has marked as unreliable, because it cannot fetch them again.
+    /// Prepares a recovered log for the role that `state` assigns to this replica. A leader keeps the records that log
+    /// recovery has marked as unreliable, because a leader cannot fetch these records again.
     func prepareRecoveredLog(for state: ReplicaAssignmentState) {
         do throws(LogError) {
             let isOnlyReplica = state.replicas == [context.nodeID]
@@ -219,9 +219,9 @@ extension Partition {
         reportLostRecords(.missingFiles, offsets: offsets) {}
     }
 
-    /// Clears the data loss that is noted in the log's manifest file, when the replica becomes the leader. If the
-    /// journal was lost, that note is the only evidence that records may be missing. In that case, this method first
-    /// stores a durable report of the loss, and clears the note afterwards.
+    /// Clears the note in the log's manifest file that records may have been lost. Called when the replica becomes the
+    /// leader. If the cause was a lost journal, that note is the only evidence of the possible loss. In that case, this
+    /// method first stores a durable report of the loss, and clears the note afterwards.
     func reportAndClearLoss() {
         guard log.loss?.isJournalLost == true else { return clearLoss() }
         let epoch = assigned.leaderEpoch

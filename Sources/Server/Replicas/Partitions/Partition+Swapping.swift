@@ -9,8 +9,8 @@ internal import Telemetry
 
 /// Replaces the current log with a complete future log.
 extension Partition {
-    /// Returns whether the `RemovalPolicy` permits the removal of the current log, and whether that log must be kept
-    /// for an operator. The complete future log of `moved` is about to replace the current log.
+    /// Asks the `RemovalPolicy` whether the complete future log of `moved` may replace the current log. The result also
+    /// states whether the replaced log must be kept for an operator.
     func decideReplacement(by moved: FutureReplica) -> RemovalPolicy.Decision {
         let end = moved.log.logEndOffset
         let sender = moved.rebuilder == nil ? nil : followedLeadership
@@ -18,14 +18,15 @@ extension Partition {
         return decideRemoval(of: log.logStartOffset..<log.logEndOffset, reason)
     }
 
-    /// Durably renames the current log, so that `moved` can replace it. Returns the new path of the current log, or nil
-    /// if that log has no files. Blocks briefly on disk I/O.
+    /// Durably renames the current log's directory, so that the future log of `moved` can take its place. Returns the
+    /// new path of the current log, or nil if that log has no files. Blocks briefly on disk I/O.
     func renameForSwap(with moved: FutureReplica) throws(LogError) -> String? {
         try writeMoveMarker(to: moved.directory)
         let fileSystem = context.node.world.fileSystem
         do throws(LogError) {
-            // The future log of a rebuild has so far been named like a deleted log. Durably give it the name of a
-            // future log before the current log is renamed, so that a startup after a crash finds it.
+            // While a rebuild's future log is incomplete, its directory is named like a deleted log. Durably give that
+            // directory the regular name of a future log before the current log is renamed, so that a startup after a
+            // crash finds the future log.
             if case let path = completePath(of: moved), path != moved.log.directory,
                 moved.log.isOnDisk
             {
@@ -35,8 +36,8 @@ extension Partition {
             // proves that the future log is complete.
             return try log.renameForReplacement(moved.log.manifestHead.logID.uuid)
         } catch {
-            // Undo the renaming of the future log only if the current log was not renamed. Otherwise the next startup
-            // needs the future log under its new name.
+            // Give the future log its previous name back only if the current log still has its own name. If the current
+            // log was already renamed, the future log must keep its new name so that the next startup finds it.
             if !log.isOnDisk || fileSystem.exists(log.directory) {
                 renameFutureLog(from: completePath(of: moved), to: moved.log.directory)
             }
@@ -143,15 +144,16 @@ extension Partition {
         }
     }
 
-    /// Whether the old log that a rebuild replaces may contain committed records that the new log lacks.
+    /// The data loss classification of the old log that a rebuild replaces. It states whether the old log may contain
+    /// committed records that the new log lacks.
     ///
-    /// An ordinary rebuild after a missed compaction loses nothing. The set-aside store, which keeps the old log,
-    /// deletes such a log when the disk is low on space. Otherwise the many rebuilds after an outage could fill the
-    /// disk.
+    /// An ordinary rebuild after a missed compaction loses no records. The set-aside store, which keeps the old logs,
+    /// deletes a log with this classification when the disk is low on space. Without that deletion, the many rebuilds
+    /// after an outage could fill the disk.
     ///
-    /// Other rebuilds may lose records, because the leader's log may be incomplete. A leader that runs Apache Kafka
-    /// does not detect its own lost segments. After an unclean election, a leader may lack both a value that compaction
-    /// has removed and the later record with the same key.
+    /// Other rebuilds may lose records, because the leader's log may be incomplete. For example, a leader that runs
+    /// Apache Kafka does not detect its own lost segments. After an unclean election, a leader may have lost a key
+    /// entirely: compaction has removed the old value, and the leader lacks the later record with the same key.
     private var impactOfReplacedLog: SetAsideImpact {
         let isOrdinary =
             rebuildCause == .missedCompaction && !context.isDeletionHeld
@@ -160,7 +162,8 @@ extension Partition {
         return isOrdinary ? .noLoss : .possiblyCommitted
     }
 
-    /// Moves the old log into the set-aside store after a swap.
+    /// Moves the old log into the set-aside store after a future log has replaced it. That store keeps removed records,
+    /// so that an operator can recover them.
     private func setAsideReplacedLog(_ old: PartitionLog, at path: String) {
         var entry = SetAsideEntry(
             .logReset, of: name, topicID: key.topicID,
@@ -234,7 +237,8 @@ extension Partition {
         log.highWatermarkAdvanced(to: highWatermark)
         if isFollowing { replicaManager.followerListener?.followingBegan(self) }
         syncIfNeeded()
-        // A DeleteRecords request may have been waiting for a sync of the previous log.
+        // A DeleteRecords request may still be waiting for a sync of the log that has just been replaced. Check whether
+        // that request can complete now.
         logStartBecameDurable()
         replicaManager.placement.reportDirectory(of: self)
     }

@@ -9,8 +9,9 @@ internal import ServerCore
 /// then removed the marker, the transaction would stay open in the partition. It would block `read_committed`
 /// consumers, and the producer's next commit marker would commit its aborted records.
 extension Partition {
-    /// True if this replica must sync its log before it acknowledges further records. A topic that has just disabled
-    /// `flush.before.ack` can still have batches that are only in memory, and that `kill -9` would lose.
+    /// True if this replica must sync its log before it acknowledges further records. The value can be true even with
+    /// `flush.before.ack=false`. For example, a topic that has just disabled that setting can still have batches that
+    /// are only in memory, and `kill -9` would lose these batches.
     var needsSyncBeforeAck: Bool {
         settings.flushBeforeAck || log.hasUncommittedTail
             || log.hasUnsyncedTransactionMarker
@@ -18,9 +19,9 @@ extension Partition {
                     .flushBeforeAck
     }
 
-    /// Schedules a sync for an unsynced transaction marker, unless a sync is already in flight. After that running
-    /// sync, `acknowledgeUnsyncedRecords` starts another sync only if a marker is still unsynced, because ordinary
-    /// records need no sync with `flush.before.ack=false`.
+    /// Schedules a sync of the log for an unsynced transaction marker, unless a sync is already in flight. When the
+    /// sync in flight ends, `acknowledgeUnsyncedRecords` starts another sync if a marker is still unsynced. Ordinary
+    /// records cause no further sync, because they need no sync with `flush.before.ack=false`.
     func syncTransactionMarker() {
         if syncState == .idle { replicaManager.groupCommit.add(self) }
     }

@@ -164,9 +164,10 @@ extension Partition {
         guard follower != nil || isWaitingToLead, !areAppendsBlocked, !lifecycle.isTruncating,
             offset > log.logEndOffset
         else { return }
-        // A follower discards its log because its leader has the next offsets only in remote storage. An elected
-        // replica discards its log without proof that remote storage has the same records, so it keeps a copy of the
-        // records in the set-aside store (docs/design/tiered-storage.md).
+        // A follower discards its local log because the leader has the follower's next offsets only in remote storage.
+        // A newly elected leader also discards its local log, but has no proof that remote storage has the same
+        // records. That leader therefore keeps a copy of the records in the set-aside store
+        // (docs/design/tiered-storage.md).
         let removal = removalOfWholeLog(
             restartingAt: offset,
             impact: isWaitingToLead ? .possiblyCommitted : impact(ofRestartingAt: offset))

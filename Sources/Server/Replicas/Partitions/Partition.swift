@@ -17,7 +17,8 @@ package final class Partition {
     package let name: TopicPartition
     package private(set) var log: PartitionLog
     package private(set) var directory: LogDirectoryHandle
-    /// Whether the log is serving normally, is being copied to a future log, is being swapped or is being truncated.
+    /// The operation in progress on the log, if any: copying it to a future log, replacing it with that future log, or
+    /// truncating it.
     var lifecycle = ReplicaLifecycle()
     /// The driver that writes the future log during a move between log directories or a rebuild, or nil otherwise.
     package var future: FutureReplica?

@@ -69,9 +69,9 @@ package struct RemoteReadRequest: Sendable {
     package var minOneBatch = true
     /// True if the result must list the aborted transactions.
     package var isReadCommitted = false
-    /// True if the fetch has already waited for records. False in the fetch's first attempt, in which other partitions
-    /// of the fetch may still return records. A first attempt therefore does not evict the unread remote records of
-    /// other partitions from the cache.
+    /// True if the fetch has already waited for records, and false in the fetch's first attempt. Only a fetch that has
+    /// waited may evict other partitions' unread remote records from the cache, because in the first attempt the
+    /// fetch's other partitions may still return records.
     package var hasWaited = true
 
     package init(_ offsets: Range<Offset>, maxBytes: Int) {

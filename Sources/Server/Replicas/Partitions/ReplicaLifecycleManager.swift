@@ -133,8 +133,9 @@ package final class ReplicaLifecycleManager {
         if moveMarkers.contains(where: { $0.key == key && storage.directory($0.target) == nil }) {
             return true
         }
-        // The log of an undeleted topic may be in an offline directory. Ignore that case if this replica was elected
-        // without a log when the topic was undeleted, because the operator has then accepted an empty partition.
+        // The retained log of an undeleted topic may be in an offline directory. Do not wait for that log if this
+        // replica is in the ISR or ELR or is the last known leader. The replica was then elected without a log when the
+        // topic was undeleted, which means that the operator has accepted an empty partition.
         guard storage.hasOffline, !state.reliesOnData(of: context.nodeID) else { return false }
         return context.image.deletedTopic(key.topicID)?.partitions(on: context.nodeID)
             .contains(key.partition) == true
@@ -292,11 +293,13 @@ package final class ReplicaLifecycleManager {
         }
     }
 
-    /// Removes a replica from this broker. Its directory is renamed immediately, so that a topic of the same name can
-    /// be created, and is deleted after `file.delete.delay.ms`. The log of a topic that can be undeleted is retained.
+    /// Removes a replica from this broker. The replica's directory is renamed immediately, so that a new topic can use
+    /// the same topic name. The renamed directory is deleted after `file.delete.delay.ms`. The log of a topic that can
+    /// be undeleted is retained instead.
     ///
-    /// - Parameter isStray: True if no deletion is known to have been requested. The files are then kept as a stray
-    ///   log. While deletions are suspended after a quorum recovery, every log that has records is kept as a stray log.
+    /// - Parameter isStray: True if this broker has seen no request to delete the replica. The files are then kept as a
+    ///   stray log. While deletions are suspended after a quorum recovery, every log that has records is kept as a
+    ///   stray log.
     package func discard(_ partition: Partition, isStray: Bool = false) {
         let log = partition.log
         let offsets = log.logStartOffset..<(log.size > 0 ? log.logEndOffset : log.logStartOffset)

@@ -86,8 +86,8 @@ extension ReplicaManager {
         for partition in tracked {
             partition.isMeasured = false
             guard let latencies = partition.leader?.takeLatencies(now: now) else { continue }
-            // Keep tracking the partition while a measurement is unfinished, because a hung replica causes no event
-            // that would add the partition again.
+            // Keep the partition in `measuredPartitions` while a latency measurement is unfinished. A hung replica
+            // causes no event that would add the partition to that list again.
             trackLatencies(of: partition)
             for reading in latencies where reading.isCurrent && reading.replica != context.nodeID {
                 let total = totals[reading.replica] ?? (.zero, 0)
@@ -117,7 +117,8 @@ extension ReplicaManager {
         context.node.slowReplicas.record { detector in
             detector.record(samples, isSynced: partition.settings.flushBeforeAck)
             guard let own = context.location(of: context.nodeID, in: state) else { return }
-            // The leader's own latency involves no network, so it measures the syncs of the leader's disk.
+            // The leader's own latency involves no network, so it reflects only the syncs of the leader's disk. If the
+            // leader's own replica turns out to be slow, the detector can therefore attribute the cause to that disk.
             detector.slowSyncReported(at: own, path: partition.directory.path)
         }
     }

@@ -89,8 +89,8 @@ package final class ReplicaReader {
         }
     }
 
-    /// Like `read`, but also returns the offsets of the replica's log, and succeeds if the replica has no records at
-    /// `offset`.
+    /// Fetches about 1 MiB from `replica`, starting at `offset`. Unlike `read`, this method also returns the log start
+    /// offset and the high watermark of that replica, and succeeds if the replica has no records at `offset`.
     package func fetch(
         from offset: Offset, at replica: BrokerID, for purpose: Purpose = .records,
         completion: @escaping (Result<Response, FetchFailure>) -> Void

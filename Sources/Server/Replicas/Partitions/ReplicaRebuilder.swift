@@ -56,8 +56,8 @@ final class ReplicaRebuilder {
     /// Returns true if the replica fetcher may fetch this partition during the rebuild. After a result of false, the
     /// rebuilder notifies the fetcher when it may resume.
     func admitFetch() -> Bool {
-        // Try to start the rebuild first, because the follower must not delay its fetches for a rebuild that cannot
-        // start.
+        // The follower may have to delay its regular fetches for the rebuild, but not for a rebuild that cannot start.
+        // Therefore try to start the rebuild before deciding whether the follower may fetch.
         startAttemptIfDue()
         let assigned = partition.assigned
         let wanted = min(max(partition.settings.minInSync, 2), assigned.replicas.count)
@@ -117,8 +117,8 @@ final class ReplicaRebuilder {
             partition.lifecycle.mayStartRebuild(isLogDamaged: cause == .damage)
             && manager.rebuildAttempts < Self.concurrentAttemptsMax
             && manager.descriptors.mayOpenFiles()
-        // A long wait for a free rebuild slot counts as an obstacle, except for a follower that has only missed a
-        // compaction. Such a follower may join the ISR while it waits.
+        // Only a limited number of rebuilds may run at a time. A long wait for a turn is reported as an obstacle to the
+        // rebuild, unless the follower has only missed a compaction. Such a follower may join the ISR while it waits.
         let delay = mayStart || cause == .missedCompaction ? nil : state.attemptQueued(now: now)
         state.setObstacle(findObstacle(isStarting: true) ?? delay)
         if let obstacle = state.obstacle {
@@ -171,8 +171,8 @@ final class ReplicaRebuilder {
 
     // MARK: Reading the leader section
 
-    /// Performs the next step of copying the leader's records into the future log, and resumes `future` afterwards.
-    /// Returns false, without resuming `future`, if no more records are needed from the leader.
+    /// Performs the next step of copying the leader's records into the future log, and then lets `future` continue with
+    /// its own next step. If no more records are needed from the leader, this method only returns false.
     func continueLeaderSection(of future: FutureReplica) -> Bool {
         if let obstacle = findObstacle(isStarting: false) {
             fail(obstacle)
@@ -197,8 +197,9 @@ final class ReplicaRebuilder {
             fetch(from: offset, .replacement(copy)) { $0.handleRecords($1, for: future) }
         case .waitForLog: future.scheduleStep(after: Self.pollInterval)
         case .releaseLeader:
-            // A fetch from the end of the copied range shows the leader that the copy is complete, so the leader may
-            // remove tombstones again. Ignore the result, because the leader also resumes after a timeout.
+            // The leader retains its tombstones while this follower copies its log. A fetch from the end of the copied
+            // range signals that the copy is complete, so that the leader may remove tombstones again. Ignore the
+            // result of this fetch, because the leader also stops retaining them after a timeout.
             fetch(from: copy.end, .replacement(copy)) { _, _ in future.scheduleStep(after: .zero) }
         case .abandon: fail(.failure("the copy has made no progress for several minutes"))
         case .finish: return false
@@ -209,7 +210,8 @@ final class ReplicaRebuilder {
 
     private typealias FetchResult = Result<ReplicaReader.Response, ReplicaReader.FetchFailure>
 
-    /// Fetches from the leader, and calls `handle` unless the attempt has ended in the meantime.
+    /// Fetches from the leader, and calls `handle` with the result unless the rebuild attempt has ended in the
+    /// meantime.
     private func fetch(
         from offset: Offset, _ purpose: ReplicaReader.Purpose,
         then handle: @escaping (ReplicaRebuilder, FetchResult) -> Void
@@ -240,8 +242,8 @@ final class ReplicaRebuilder {
     }
 
     /// Aborts the rebuild attempt, and truncates the current log to the point of divergence in `response`. The
-    /// rebuilder must truncate, because a follower that stays out of the ISR sends no regular fetch that could reveal
-    /// the divergence.
+    /// rebuilder cannot leave this truncation to the replica fetcher. While the rebuild keeps the follower out of the
+    /// ISR, the follower sends no regular fetch that could reveal the divergence.
     private func truncate(after response: ReplicaReader.Response) {
         partition.abandonCopyFromLeader()
         guard let divergence = response.divergence else { return }

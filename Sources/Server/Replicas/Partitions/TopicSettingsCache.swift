@@ -68,9 +68,10 @@ package final class TopicSettingsCache {
             ])
     }
 
-    /// Logs a warning for a tiered topic on a broker that has no tiered storage. The topic's replicas on this broker
-    /// ignore the local retention settings and do not advance their log start offsets. These replicas can therefore
-    /// safely become leaders (docs/design/storage.md).
+    /// Logs a warning that a topic enables tiered storage although this broker has no tiered storage. The topic's
+    /// replicas on this broker ignore the local retention settings and do not advance their log start offsets. They
+    /// therefore delete no records that would have to be uploaded first, and can safely become leaders
+    /// (docs/design/storage.md).
     private func warnOfTieredStorage(_ topic: Identifier) {
         context.node.log.write(
             .warn, "tieredTopicStoredLocally", peer: topic.text,

@@ -9,11 +9,13 @@ extension RecordAppender {
     /// Returns true if the records must wait because the leader's log is briefly blocked, for example at the end of a
     /// move between log directories. The later batches of the partition wait behind these records.
     ///
-    /// A Kafka broker returns no error in this situation, and even a retriable error makes KafkaJS duplicate or lose
-    /// the records of other partitions. After the request's timeout, the partition rejects the batch.
+    /// The records wait instead of failing, because a Kafka broker returns no error in this situation. Even a retriable
+    /// error makes KafkaJS duplicate or lose the records of other partitions. The partition rejects the batch only
+    /// after the request's timeout.
     ///
-    /// A transaction marker does not wait, because its coordinator retries. If the marker waited, a batch whose
-    /// verification completes in the meantime would follow the marker, and would begin a hanging transaction (KIP-890).
+    /// A transaction marker fails instead of waiting, because its coordinator retries. If the marker waited, a batch
+    /// whose transaction verification completes in the meantime would be appended after the marker, and would begin a
+    /// hanging transaction (KIP-890).
     func holdsWhileLogIsBlocked(
         _ part: PartitionProduceRequest, of batch: ShardProduceRequest, for partition: Partition
     ) -> Bool {

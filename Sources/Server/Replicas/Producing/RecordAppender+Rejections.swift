@@ -29,8 +29,8 @@ extension RecordAppender {
         for peer in peers {
             peer.runCoalesced { appender in
                 for rejected in batches {
-                    // Store NOT_LEADER_OR_FOLLOWER instead of an error for an unknown topic. The stored error is
-                    // returned for the producer's next batch, and only once the topic exists.
+                    // The tracker returns the stored error for the producer's next batch, and only once the topic
+                    // exists. An error for an unknown topic would be wrong by then, so store NOT_LEADER_OR_FOLLOWER.
                     _ = appender.replicaManager.retriableErrors.recordRejection(
                         of: rejected.batch, rejected.key, for: .notLeaderOrFollower, logEnd: .zero,
                         now: appender.context.loop.now)

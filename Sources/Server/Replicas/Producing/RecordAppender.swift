@@ -80,7 +80,7 @@ package final class RecordAppender {
         }
     }
 
-    /// Sets the timeout for delayed Produce responses, in case their records are not committed in time.
+    /// Limits how long delayed Produce responses wait for their records to be committed.
     private func limitWait(
         of waiters: [DelayedProduce], on partitions: [Partition], for batch: ShardProduceRequest
     ) {

@@ -178,8 +178,9 @@ package enum OffsetLookup {
             lookupResult.error = replicaManager.missingPartitionResult(of: key).error
             return lookupResult
         }
-        // A follower accepts Fetch requests from a leader that is repairing its log, but rejects ListOffsets requests
-        // from that leader.
+        // Treat a ListOffsets request from another replica like a request that only the leader may serve. A follower
+        // serves the Fetch requests of a leader that is repairing its log, but must reject that leader's ListOffsets
+        // requests.
         let rejection = partition.validateEpochAndRole(
             currentLeaderEpoch: lookup.currentLeaderEpoch,
             to: lookup.reader.isFollower ? nil : lookup.reader)

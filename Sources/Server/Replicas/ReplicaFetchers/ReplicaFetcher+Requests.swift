@@ -43,8 +43,9 @@ extension ReplicaFetcher {
             confirmation: own.map { .init(latency: $0.latency, reference: $0.reference) })
     }
 
-    /// The report with which this follower sends the latency of healthy replicas to the leader, for comparison. The
-    /// value is nil unless the leader's broker is a slow follower of partitions that this broker leads.
+    /// The report of the latency of healthy replicas that this broker adds to its Fetch requests, so that the receiving
+    /// broker can compare its own latency with that value. Nil unless the receiving broker is a slow follower of other
+    /// partitions, which this broker leads.
     private var referenceLatencyReport: ReferenceLatencyReport? {
         let slow = context.node.slowReplicas.current.first { $0.location.broker == leader }
         return slow.map { ReferenceLatencyReport(latency: $0.reference) }

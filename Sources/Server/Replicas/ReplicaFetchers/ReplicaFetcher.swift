@@ -171,9 +171,9 @@ final class ReplicaFetcher {
     }
 
     /// Reports a stalled log directory to the leader by sending one Fetch request, although syncs are still pending.
-    /// The request repeats the fetch offsets that are already durable, and has a `MaxBytes` of 1. A follower with a
-    /// full disk sends the same request (docs/design/replication.md). The leader therefore removes the lagging replicas
-    /// from the ISR at once.
+    /// The request repeats the fetch offsets that are already durable, and has a `MaxBytes` of 1. That `MaxBytes` is
+    /// also the signal with which a follower reports a full disk (docs/design/replication.md). The leader reacts to
+    /// this signal by removing the follower's lagging replicas from their ISRs at once.
     func reportStall() {
         isStallReportDue = true
         scheduleFetch()

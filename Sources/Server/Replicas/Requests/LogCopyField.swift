@@ -9,7 +9,7 @@ internal import Wire
 /// returns uncommitted records below `end`, because the follower may have to replace damaged records that the leader
 /// cannot commit without that follower.
 package struct LogCopyField: Sendable {
-    /// The tagged field contains the follower's broker ID as an int32, and `end` as an int64.
+    /// The tag of the field. The field's data is the follower's broker ID as an int32, followed by `end` as an int64.
     static let tag: UInt32 = 0x4d56
     private static let size = 12
 

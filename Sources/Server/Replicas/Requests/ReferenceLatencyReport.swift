@@ -4,9 +4,10 @@ internal import Replication
 package import ServerCore
 package import Wire
 
-/// A tagged field of the Fetch request, in which a follower reports the latency of healthy replicas
-/// (docs/design/replication.md). Broker A sends the report in its fetches from broker B only if B is a slow follower of
-/// partitions that A leads. Apache Kafka ignores the field.
+/// A tagged field of the Fetch request that carries the latency of healthy replicas (docs/design/replication.md).
+/// Suppose that broker A, as a leader, has found its follower B to be slow. When A fetches other partitions from B, A
+/// adds this report, so that B can compare its own latency with that of healthy replicas. Apache Kafka ignores the
+/// field.
 package struct ReferenceLatencyReport {
     /// The tagged field contains the latency in milliseconds as an int32.
     static let tag: UInt32 = 0x4d55

@@ -87,11 +87,11 @@ struct RetriableErrorTracker {
     }
 
     /// Returns true if the sequence numbers of `batch` directly follow a rejected batch that no leader has appended
-    /// since. The leader calls this method if the log has no state for the producer.
+    /// since its rejection. The leader calls this method if the log has no state for the producer.
     ///
-    /// - Parameter epochStart: The offset at which this broker's leadership began. If the log ended below that offset
-    ///   at the time of the rejection, the result is false. Another leader may then have appended the rejected batch,
-    ///   and the producer's state may have expired since.
+    /// - Parameter epochStart: The offset at which this broker's leadership began. The result is false if the local log
+    ///   ended below that offset at the time of the rejection. In that case, another leader may have appended the
+    ///   rejected batch, and the log may lack the producer's state only because that state has expired.
     func followsMissingBatch(_ batch: Batch, _ key: Key, epochStart: Offset, now: Instant) -> Bool {
         rejection(before: batch, key, now: now).map { $0.logEnd >= epochStart } ?? false
     }

@@ -15,8 +15,9 @@ package struct SlowDiskReport: Equatable {
     private static let fixedSize = 24
     private static let pathBytesMax = 512
 
-    /// The latencies that show that the follower's own disk is slow. The follower's broker has measured them in other
-    /// partitions, in which it is the leader.
+    /// The latencies that confirm that the follower's disk is slow: the latency of that disk, and the latency of
+    /// healthy replicas for comparison. The follower's broker has measured both values in other partitions, which it
+    /// leads.
     struct Confirmation: Equatable {
         let latency: Duration
         let reference: Duration
@@ -60,8 +61,9 @@ package struct SlowDiskReport: Equatable {
         return RawTaggedField(tag: Self.tag, data: writer.finish())
     }
 
-    /// Passes the report to the leader's `SlowReplicaDetector`. The report is ignored unless the follower has
-    /// registered the directory, which bounds the detector's memory.
+    /// Passes the report to the leader's `SlowReplicaDetector`. The report is ignored unless the follower's broker
+    /// registration lists the reported log directory. That check bounds the number of directories that the detector has
+    /// to track.
     package func deliver(from follower: BrokerID, epoch: BrokerEpoch, to context: ShardContext) {
         guard let broker = context.image.broker(follower), broker.epoch == epoch,
             directory == .migrating || broker.directories.contains(directory)

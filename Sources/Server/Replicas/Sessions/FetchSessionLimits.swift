@@ -3,10 +3,11 @@ internal import Model
 internal import Ports
 internal import ServerCore
 
-/// The node-wide limits on fetch sessions and on the partitions that they cache.
+/// The node-wide limits on fetch sessions and on the partitions that these sessions cache.
 ///
-/// A session outlives its requests and grows with each of them. A client whose session exceeds a limit loses the
-/// session and continues with full fetch requests, as it does when the cache has no free slot (KIP-227).
+/// The limits are needed because a session stays in memory between requests, and each request can add partitions to it.
+/// A client whose session exceeds a limit loses the session. The client then continues with full fetch requests, just
+/// as it does when the session cache has no free slot (KIP-227).
 enum FetchSessionLimits {
     /// The maximum number of partitions in a consumer's session that are unknown to the broker. They may be new or
     /// deleted.

@@ -107,7 +107,8 @@ extension AuthorizationGate {
         .createTopics: .checking(CreateTopicsRequest.self) { request, _, access in
             guard !access.isAllowed(.create) else { return .allowed }
             let denied = request.topics.extractDenied {
-                // A request that specifies the topic's ID requires CREATE on the cluster, and not only on the topic.
+                // CREATE on the topic does not suffice for an entry that specifies the new topic's ID (in
+                // `attachment`). Such an entry requires CREATE on the cluster.
                 $0.attachment == nil && access.authorize(.create, .topic, $0.name)
             }
             return .partiallyDenied { response in

@@ -10,7 +10,8 @@ package struct RepeatedFailureDetector {
     /// The identity of a failure. Failed requests with equal keys count as one recurring failure.
     package struct Key: Hashable, Sendable {
         package let api: ApiKey
-        /// The error, or `.none` if the client has received neither records nor an error.
+        /// The error code of the failure. The value is `.none` for a blocked consumer, which has received neither
+        /// records nor an error.
         package let error: ErrorCode
         package let resource: String
 

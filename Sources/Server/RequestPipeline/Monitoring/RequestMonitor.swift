@@ -127,8 +127,8 @@ package final class RequestMonitor: Sendable {
         failure.host = PeerAddress.host(of: request.peer)
         failure.affectsApplications = affectsApplications
         // Record the listener, so that failed Metadata requests do not count as an outage while that listener serves
-        // other clients. Healthy clients rarely request metadata, so one failing client can send most Metadata
-        // requests.
+        // other clients. The share of failed Metadata requests is misleading by itself: healthy clients rarely request
+        // metadata, so most of these requests can come from one failing client.
         if api == .metadata { failure.listener = request.listener }
         return failure
     }

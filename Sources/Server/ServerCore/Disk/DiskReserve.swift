@@ -43,10 +43,11 @@ public final class DiskReserve: Sendable {
     /// On a small disk, the reserve is the size of the disk divided by this value, but at least `sizeMin`.
     static let diskSizeDivisor: Int64 = 16
     static let stepCount: Int64 = 16
-    /// The batches that the logs hold in memory may total at most the size of the disk divided by this value.
+    /// The limit on the batches that the logs hold only in memory: their total size may be at most the size of the disk
+    /// divided by this value.
     static let diskToTailsRatio: Int64 = 64
 
-    /// The size in bytes of the complete reserve.
+    /// The size in bytes of the reserved disk space while no part of it has been released.
     public let size: Int64
     /// The budget for the batches that the directory's logs hold in memory. The budget reserves disk space for these
     /// batches in a separate file.
@@ -156,8 +157,9 @@ public final class DiskReserve: Sendable {
         }
     }
 
-    /// Releases reserved space, because opening the logs writes files. Stops when the free bytes and the free inodes of
-    /// the disk amount to a quarter of the reserve, or after releasing a quarter of the reserve. Blocks on disk I/O.
+    /// Releases a part of the reserved disk space before the logs are opened, because opening a log writes files.
+    /// Releases at most a quarter of the reserve, and stops earlier once the disk's free bytes and free inodes both
+    /// equal a quarter of the reserve. Blocks on disk I/O.
     public func releaseForOpeningLogs() throws(FileError) {
         let (steps, directory) = (Self.stepCount / 4, PathName.parent(of: path))
         for _ in 0..<steps {

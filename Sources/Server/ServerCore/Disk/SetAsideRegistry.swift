@@ -43,10 +43,11 @@ public final class SetAsideRegistry: Sendable {
         set { held.withLock { $0 = newValue } }
     }
 
-    /// Returns true if a set-aside entry has expired and must be removed. No entry expires until the metadata shows
-    /// that deletions are allowed.
+    /// Returns true if a set-aside entry (a saved copy of records that were removed from a log) has expired and must be
+    /// deleted. No entry expires until the metadata shows that deletions on this broker are not suspended.
     ///
-    /// - Parameter isDiskLow: True if the disk is low on space. An entry that involves no data loss then expires early.
+    /// - Parameter isDiskLow: True if the disk is low on space. An entry then expires early if the removal of its
+    ///   records from the log has lost no data.
     public func isExpired(_ entry: SetAsideEntry, now: Timestamp, isDiskLow: Bool = false) -> Bool {
         guard isDeletionHeld == false else { return false }
         return entry.isExpired(after: retention, now: now) || isDiskLow && entry.impact == .noLoss
@@ -66,7 +67,8 @@ public final class SetAsideRegistry: Sendable {
         scannedChanges.withLock { $0[directory] = changeCount }
     }
 
-    /// The number of log directories whose list of set-aside entries may be incomplete, because a scan is pending.
+    /// The number of log directories with a pending scan of the set-aside store, which keeps records that were removed
+    /// from the logs. The registry's list of entries may be incomplete for these directories.
     public var pendingScanCount: Int {
         scannedChanges.withLock { $0.values.count { $0 < changeCount } }
     }
@@ -113,17 +115,20 @@ public final class SetAsideRegistry: Sendable {
             .sorted { $0.entry.id < $1.entry.id }
     }
 
-    /// A summary of the set-aside records as text, for the health checks (docs/design/replication.md).
+    /// A text summary for the health checks of the set-aside store, which keeps records that were removed from the logs
+    /// (docs/design/replication.md).
     ///
-    /// The summary has one line for each `SetAsideImpact` that has entries. A line has four tab-separated fields: the
-    /// impact, the number of entries, their size in bytes, and descriptions of the oldest entries. The descriptions are
-    /// separated by a comma and a space, and each description starts with its partition and a space.
+    /// The summary has one line for each data loss classification (`SetAsideImpact`) that has entries. A line has four
+    /// tab-separated fields: the classification, the number of entries, their size in bytes, and descriptions of the
+    /// oldest entries. The descriptions are separated by a comma and a space, and each description starts with its
+    /// partition and a space.
     ///
-    /// Lines labelled `missing` and `corrupt` describe the records that have not been repaired. A line labelled
-    /// `unconfirmed` reports that deletions on this broker are suspended after a quorum recovery. Its count is the
-    /// number of log directories with a pending scan.
+    /// Lines labelled `missing` and `corrupt` describe damaged records that have not been repaired. A line labelled
+    /// `unconfirmed` reports that deletions on this broker are suspended after a quorum recovery. The count in that
+    /// line is the number of log directories with a pending scan.
     public var summary: String {
-        // Count the pending scans first. Otherwise a concurrent scan could make an incomplete list look complete.
+        // Count the pending scans before reading the entries. In the opposite order, a scan could finish between the
+        // two reads, and the summary would show an incomplete list of entries together with no pending scan.
         let pendingScans = pendingScanCount
         var lines = SetAsideImpact.allCases.compactMap { impact -> String? in
             let found = entries(with: impact)
@@ -169,7 +174,8 @@ extension LogError {
 }
 
 extension Log {
-    /// Logs that a log had a damaged manifest, which recovery has replaced.
+    /// Writes a warning to the server log that a partition's manifest file, which lists the segments of its log, was
+    /// damaged. Log recovery has rebuilt that file from the segments.
     public func manifestRebuilt(of partition: TopicPartition, _ damage: String) {
         warn(
             "manifestRebuilt",

@@ -165,10 +165,12 @@ public final class DynamicBrokerConfig: Sendable {
         RenewalWatch(contentHash: state.withLock { $0.renewedSecrets.hashValue })
     }
 
-    /// Reads the secret files of `server.properties` on a background thread, and calls `done` on any thread.
+    /// Reads the secret files that `server.properties` refers to on a background thread, and calls `done` on any
+    /// thread.
     ///
-    /// - Parameter done: Receives the watch for the next check, and true if the files have new, stable and valid
-    ///   contents, which take effect with the next call of `apply`.
+    /// - Parameter done: Receives two values. `watch` is the state to pass to the next call of this method.
+    ///   `areRenewed` is true if the files have new contents that are valid and have stopped changing. These contents
+    ///   take effect with the next call of `apply`.
     public func checkSecretFiles(
         with watch: RenewalWatch,
         done: @escaping @Sendable (_ watch: RenewalWatch, _ areRenewed: Bool) -> Void

@@ -114,8 +114,8 @@ public struct MemoryPlan: Sendable {
     /// snapshot copies the table. Both allocations must fit between the threshold for state and the limit.
     public var producersMax: Int { share(1 << 10) }
 
-    /// Returns the memory budget in bytes for the journal of one log directory. The budget covers the pending commits
-    /// and, at startup, the entries that are being replayed.
+    /// Returns the memory budget in bytes for the journal of one log directory. The budget covers the batches that wait
+    /// to be written to the journal and, at startup, the journal entries that are being replayed.
     public func journalBytes(directoryCount: Int) -> Int {
         min(share(32) / max(directoryCount, 1), 16 << 20)
     }

@@ -3,8 +3,8 @@ internal import Synchronization
 /// The connections and the request memory that are reserved for other brokers (docs/design/requests.md). Safe to use
 /// from any thread.
 ///
-/// Clients cannot use up a reserve, so they cannot stop replication. A reserve is bounded, because a client can imitate
-/// a broker in a cluster that has no authorizer.
+/// Ordinary clients cannot use this reserved capacity, so they cannot stop replication by exhausting the node's limits.
+/// The reserved capacity has its own limits, because a client can imitate a broker in a cluster that has no authorizer.
 public final class PeerReserve: Sendable {
     /// The connections that were admitted over a connection limit.
     public let connections = ConnectionCounter()

@@ -3,12 +3,15 @@ public import Wire
 
 /// The node-wide memory budget for responses that clients have not read yet. Safe to use from any thread.
 ///
-/// As usage grows, the node takes these steps (docs/design/requests.md):
-/// 1. From `copyLimit`, fetches send all records from their files instead of copying small record sets.
-/// 2. From `limit`, a connection with unread responses starts no requests, and large responses to read-only
-///    requests wait. Small responses and fetch responses never wait, so producers, consumers and followers proceed.
-/// 3. While a response waits, or from `evictionLimit`, connections that do not read their responses are closed.
-/// 4. A large response that cannot wait and would exceed `hardLimit` closes its connection.
+/// As the used memory grows, the node takes these steps (docs/design/requests.md):
+/// 1. Once usage reaches `copyLimit`, fetches send all records from the segment files instead of copying small record
+/// sets into memory.
+/// 2. Once usage reaches `limit`, a connection with unread responses starts no requests, and large responses to
+/// read-only requests wait. Small responses and fetch responses never wait, so producers, consumers and followers
+/// proceed.
+/// 3. While a response waits, or once usage reaches `evictionLimit`, the node closes the connections whose clients do
+/// not read their responses.
+/// 4. If a large response cannot wait and would exceed `hardLimit`, the node closes that response's connection.
 public final class ResponseBudget: Sendable {
     /// The default size in bytes of the response memory budget.
     static let defaultLimit = 128 << 20

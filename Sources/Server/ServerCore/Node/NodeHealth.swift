@@ -168,8 +168,8 @@ public final class NodeHealth: Sendable {
             return (now - (state.metadataLoopRan ?? now), now - oldest)
         }
         guard max(metadataDelay, dataDelay) > limit else { return nil }
-        // The event loops write to the partition logs themselves, so a frozen file system can block a loop although no
-        // sync is overdue.
+        // Name the disk as the likely cause. The event loops write to the partition logs themselves, so a frozen file
+        // system can block an event loop even if no stalled sync has been detected.
         return metadataDelay > limit
             ? "the event loop that writes to \(metadataDirectory) has been blocked for "
                 + "\(metadataDelay.components.seconds) s, usually because that disk is stalled"
@@ -228,8 +228,8 @@ extension NodeHealth {
     }
 
     /// The reason why this broker's advertised address appears to be wrong, or nil. The value is always nil once a
-    /// client has reached the broker. For example, a broker in a container may be unable to reach an address that works
-    /// for clients on the host.
+    /// client has reached the broker, because a broker's failure to connect to the address then means nothing. For
+    /// example, a broker in a container may be unable to reach an address that works for clients on the host.
     package var advertisedAddressFailure: String? {
         state.withLock { state in
             guard !state.hasServedClient else { return nil }

@@ -3,14 +3,15 @@ internal import Model
 extension PartitionKey {
     /// Returns the index of the shard that owns this partition on a broker with `shardCount` shards (decision 0510).
     ///
-    /// Each block of `shardCount` consecutive partitions covers all shards, so a topic's partitions spread evenly. Each
-    /// block is rotated by its own hash. Without that rotation, the leaders on one broker would use only some shards,
-    /// because the controller also assigns leaders by the partition number modulo a count.
+    /// A topic's partitions are divided into blocks of `shardCount` consecutive partitions. Each block has one
+    /// partition on every shard, so the topic spreads evenly. A hash of the topic ID and the block number rotates the
+    /// assignment within each block. Without that rotation, the leaders on one broker would use only some shards,
+    /// because the controller assigns leaders to brokers in a similar round-robin order.
     ///
-    /// Brokers with the same number of shards compute the same index, so one shard of a leader can serve all partitions
-    /// of a follower's fetcher. The index appears in no file and in no request.
+    /// Brokers with the same number of shards compute the same index. All partitions that one shard of a follower
+    /// fetches are therefore on one shard of the leader. The index appears in no file and in no request.
     func shardIndex(shardCount: Int) -> Int {
-        // A request can contain a negative partition number.
+        // Convert by bit pattern, because a request can contain a negative partition number, which must not trap.
         let (block, position) = UInt32(bitPattern: partition)
             .quotientAndRemainder(dividingBy: UInt32(shardCount))
         // These constants and shifts are the output function of SplitMix64.

@@ -88,10 +88,10 @@ public final class ReplicaHistory: Sendable {
         leadership(of: key).map { $0.lastUncleanEpoch > epoch } ?? false
     }
 
-    /// Returns true if the partition's current leader is known to have every record that was committed in `epoch`. This
-    /// requires a clean shutdown of this broker's previous process, and a clean election of the leader in the epoch
-    /// directly after `epoch`. The leader cannot have lost records in a restart, because a restart would have started
-    /// another epoch.
+    /// Returns true if the partition's current leader is known to have every record that was committed in `epoch`. Two
+    /// conditions must hold: this broker's previous process has shut down cleanly, and the current leader was elected
+    /// cleanly in the leader epoch directly after `epoch`. That leader cannot have lost records in a restart since its
+    /// election, because its restart would have started another leader epoch.
     public func wasHandedOver(
         _ key: PartitionKey, after epoch: LeaderEpoch, in current: LeaderEpoch
     )

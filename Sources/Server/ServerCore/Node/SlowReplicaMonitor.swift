@@ -26,7 +26,7 @@ public final class SlowReplicaMonitor: Sendable {
         state = Mutex(State(detector: SlowReplicaDetector(threshold: threshold ?? .zero)))
         self.log = log
         self.metrics = metrics
-        // The series without labels shows that the metric exists while no replica is slow.
+        // Set the gauge without labels to 0, so that the metric is exported even while no replica is slow.
         metrics.gauge(MetricCatalog.slowReplicas).set(0)
     }
 

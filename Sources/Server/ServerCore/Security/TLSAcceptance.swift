@@ -12,10 +12,12 @@ package final class TLSAcceptance: Sendable {
     /// True if a producer or a consumer has connected since the listener has last loaded its TLS settings.
     package var isAccepted: Bool { state.withLock { $0.isAccepted } }
 
-    /// Records a connection of a producer or a consumer. A connection that is older than the current settings proves
-    /// nothing about them.
+    /// Records that a producer or a consumer has connected to the listener. The connection is ignored if the listener
+    /// has reloaded its TLS settings since accepting it, because the connection then does not show that the current
+    /// settings work.
     ///
-    /// - Parameter generation: The value of `generation` at the time when the listener accepted the connection.
+    /// - Parameter generation: The value of the `generation` property at the time when the listener accepted the
+    ///   connection.
     package func recordClient(of generation: Int) {
         state.withLock { if $0.generation == generation { $0.isAccepted = true } }
     }

@@ -12,10 +12,11 @@ extension ShardContext {
     /// Calls `body` with true as soon as the broker's lease from the controller is valid. Calls `body` with false if
     /// the wait times out or `isCancelled` returns true.
     ///
-    /// The lease must cover the time of this call, not the time at which `body` runs. A successful heartbeat that was
-    /// sent after this call proves that the broker was still unfenced at the time of the call, however late the
-    /// heartbeat response arrives (like Raft's ReadIndex). The wait is longer while the controller responds slowly, and
-    /// during a change of the active controller.
+    /// The lease must be valid for the time of this call, and need not be valid when `body` runs. Suppose that the
+    /// broker sends a heartbeat after this call and the heartbeat succeeds. The broker was then still unfenced at the
+    /// time of the call, even if the response arrives late. Raft's ReadIndex uses the same argument.
+    ///
+    /// The timeout is longer while the controller responds slowly, and while the active controller changes.
     public func whenLeased(
         unless isCancelled: @escaping () -> Bool, _ body: @escaping (_ isLeased: Bool) -> Void
     ) {

@@ -6,10 +6,11 @@ extension ShardContext {
     /// The time for which the node collects the events of partitions before it logs their summary.
     private static let summaryDelay = Duration.milliseconds(500)
 
-    /// Logs an event that usually occurs for many partitions at once. The node writes one INFO line for all partitions
-    /// with the same event and fields. At the level DEBUG, the node writes one line for each partition.
+    /// Logs an event that usually occurs for many partitions at once. The node writes one INFO line, the summary, for
+    /// all partitions that have the same event and fields. At the level DEBUG, the node writes one line for each
+    /// partition.
     ///
-    /// - Parameter totals: The numbers that the summary adds up.
+    /// - Parameter totals: This partition's named counts. The summary shows the sum of each count over all partitions.
     package func logSummarized(
         _ event: String, _ fields: LogFields = [:], partition: String,
         totals: KeyValuePairs<String, Int> = [:]

@@ -97,13 +97,13 @@ public final class ShardContext {
 }
 
 extension ShardContext {
-    /// True if deletions on this broker are suspended after a quorum recovery that an operator has not confirmed yet.
-    /// The recovered metadata may be outdated, and could make the broker delete records wrongly
+    /// True if deletions on this broker are suspended after a recovery of the controller quorum that an operator has
+    /// not confirmed yet. The recovered metadata may be outdated, and could make the broker delete records wrongly
     /// (docs/design/quorum.md).
     ///
-    /// Every deletion that the metadata causes must check this property. While the property is true, retention,
-    /// compaction and expiry are suspended. A replica that must remove records to take its assigned role sets those
-    /// records aside instead of deleting them.
+    /// Code that deletes data because of the cluster metadata must check this property first. While the property is
+    /// true, retention, compaction and expiry are suspended. If a replica must remove records from its log to take its
+    /// assigned role, the replica keeps those records elsewhere on disk instead of deleting them.
     public var isDeletionHeld: Bool { image.deletionHold.covers(nodeID) }
 
     /// True if the finalized `share.version` enables share groups (KIP-932).

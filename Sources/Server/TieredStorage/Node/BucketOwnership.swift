@@ -42,8 +42,8 @@ final class BucketOwnership: Sendable {
         key = storage.keys.ownerKey
     }
 
-    /// The contents of the bucket's owner object if the latest check has shown that this broker's cluster owns the key
-    /// prefix, and nil otherwise.
+    /// The contents of the bucket's owner object, which names the cluster that owns the key prefix. The value is nil
+    /// unless the latest check has shown that this broker's cluster is the owner.
     var owner: BucketOwner? {
         state.withLock { if case .owned(let owner, _) = $0 { owner } else { nil } }
     }
@@ -57,9 +57,12 @@ final class BucketOwnership: Sendable {
         }
     }
 
-    /// Returns the bucket's owner object if this broker may try to take over the key prefix automatically. The broker
-    /// must match the owner's cluster ID and token. It must also either have a different address or be unable to prove
-    /// that it is not a clone of the owner.
+    /// Returns the bucket's owner object, which names the cluster that owns the key prefix, if this broker may try to
+    /// take over the prefix automatically. Otherwise returns nil. A takeover has two conditions:
+    ///
+    /// - The cluster ID and the ownership token in the owner object belong to this broker's cluster.
+    /// - The owner object does not list this broker's address, or this broker cannot prove that it belongs to the
+    ///   original cluster and not to a clone.
     func claimableOwner(in context: ShardContext) -> BucketOwner? {
         guard context.takesOverAutomatically else { return nil }
         let owner: BucketOwner? = state.withLock {
@@ -73,8 +76,8 @@ final class BucketOwnership: Sendable {
         return denial == nil ? owner : nil
     }
 
-    /// Returns a failure to report if this broker matches the bucket's owner, but an operator must confirm that the
-    /// cluster is the original and not a clone. Otherwise returns nil.
+    /// Returns a failure to report if the bucket names this broker's cluster as its owner, but an operator must still
+    /// confirm that the cluster is the original cluster and not a clone. Otherwise returns nil.
     func unconfirmedFailure(in context: ShardContext) -> RemoteLogFailure? {
         guard !context.takesOverAutomatically,
             state.withLock({ if case .owned(_, false) = $0 { true } else { false } })
@@ -92,9 +95,9 @@ final class BucketOwnership: Sendable {
         state.withLock { if case .owned(_, let isConfirmed) = $0 { isConfirmed } else { false } }
     }
 
-    /// Returns a copy of `owner`, the bucket object that names the owning cluster. The copy also lists the identity of
-    /// this broker's metadata directory and the incarnation IDs of all registered brokers. These values prove that the
-    /// brokers do not belong to a clone of the cluster.
+    /// Returns an updated version of `owner`, the bucket object that names the owning cluster. The result also lists
+    /// the identity of this broker's metadata directory and the incarnation IDs of all registered brokers. A broker
+    /// that later finds its own values there has proof that it does not belong to a clone of the cluster.
     func confirmingBrokers(in owner: BucketOwner, _ context: ShardContext) -> BucketOwner {
         var next = owner
         let registered = context.image.allBrokers.map { ($0.id, $0.incarnationID.description) }
@@ -197,8 +200,8 @@ final class BucketOwnership: Sendable {
     }
 
     private func compare(_ owner: BucketOwner, in context: ShardContext) -> RemoteLogFailure? {
-        // The metadata image always has the incarnation ID of this process, because this code never receives an image
-        // that is older than the process's registration.
+        // The broker registration in the metadata image has this process's incarnation ID, and not the ID of an earlier
+        // process. This code never receives an image from before this process registered.
         let identity = BucketOwner.BrokerIdentity(
             incarnation: context.image.broker(context.nodeID)?.incarnationID.description ?? "",
             location: location)

@@ -60,7 +60,8 @@ struct DownloadedRecords: Sendable {
         self.verifiedPositions = verified
     }
 
-    /// Copies the downloaded bytes at and after `position`. The copied batches must be verified again.
+    /// Copies the bytes of `records` from `position` to the end. The copy does not record which batches have valid
+    /// checksums, so a reader must verify the batches again.
     init(endOf records: DownloadedRecords, from position: Int) {
         positions = position..<records.positions.upperBound
         pieces = [Piece(positions: positions, bytes: records.bytes(at: positions).detached())]

@@ -13,20 +13,21 @@ final class ReadWaiter: Sendable {
     init(_ wake: @escaping @Sendable () -> Void) { self.wake = wake }
 }
 
-/// The manifests, indexes and blocks of records that a broker has downloaded or is downloading
-/// (docs/design/tiered-storage.md).
+/// The cache of the parts of remote segments that a broker has downloaded or is downloading: segment manifests, indexes
+/// and blocks of records (docs/design/tiered-storage.md).
 ///
-/// A download reserves its memory before it starts, so the cache is also the memory budget of all remote reads. The
-/// least recently used entries are evicted first. A new entry is protected until it has been read, or for
-/// `protectionTime`, so that concurrent readers do not evict each other's blocks before the blocks are used.
+/// A download reserves its memory before it starts, so the cache size also limits the memory of all remote reads. The
+/// least recently used entries are evicted first. A new entry cannot be evicted until it has been read or
+/// `protectionTime` has passed. Concurrent readers therefore do not evict each other's blocks before using them.
 ///
-/// Records are *unread* until a reader has passed their end. Only a waiting reader evicts unread records, and only if
-/// no other entry can be evicted.
+/// The records of an entry are *unread* until a reader has read to the end of the entry. Unread records are evicted
+/// only for a fetch that has already waited for records, and only if no other entry can be evicted.
 final class RemoteReadCache: Sendable {
     enum Part: Hashable, Sendable {
         case manifest
         case index(RemoteIndexKind)
-        /// A byte range of the segment. The range is one of the segment's `DownloadRanges`, or the end of such a range.
+        /// A byte range of the segment. The range is one of the segment's `DownloadRanges`, or a suffix of such a
+        /// range.
         case records(Range<Int>)
     }
 
@@ -68,8 +69,8 @@ final class RemoteReadCache: Sendable {
         /// this time, and the download is retried afterwards.
         var protectedUntil = Instant.distantFuture
         var lastUse = 0
-        /// The time at which a reader last needed these records, or nil if the entry has no records that are still
-        /// unread.
+        /// The time at which a reader last requested the records in this cache entry. The value is nil if the entry has
+        /// no records that a reader still has to read.
         var unreadSince: Instant?
 
         var hasFailed: Bool { if case .failure? = result { true } else { false } }
@@ -151,14 +152,15 @@ final class RemoteReadCache: Sendable {
     /// exceeds the memory limit. A single reader can therefore always make progress.
     private static let entriesMin = 8
 
-    /// The number of bytes that a consumer must have received for each byte that is downloaded ahead of it.
+    /// The ratio that limits read-ahead. For each byte that the broker downloads in advance for a consumer, that
+    /// consumer must already have received this many bytes.
     static let deliveredBytesPerUnreadByte = 5
 
     let bytesMax: Int
     /// The preferred size in bytes of a block. A block is the largest download that a cache miss can start.
     let blockBytes: Int
-    /// The buffers of downloaded records. The pool is large enough to track all buffers of a cache of the default size,
-    /// and to retain the buffers that one eviction frees in such a cache.
+    /// The pool of the buffers that hold downloaded records. The limits suit a cache of the default size. The pool can
+    /// then track all buffers of the cache, and can keep all buffers that one eviction frees for reuse.
     let piecePool = BufferPool(buffersMax: 640, freeBuffersMax: 64)
     private let queuedLoadsMax: Int
     private let gauge: Gauge
@@ -189,8 +191,9 @@ final class RemoteReadCache: Sendable {
 
     /// Returns the number of bytes to download ahead of a reader that has read `sequentialBytes` without a seek.
     ///
-    /// The result is at most a fifth of `sequentialBytes`, which limits the waste if the reader stops. The unread
-    /// records of all readers lower the result, so concurrent readers converge to equal shares of half the cache.
+    /// The result is at most a fifth of `sequentialBytes`, which limits the wasted downloads if the reader stops. The
+    /// result is also at most half the cache size minus the bytes that are cached but not read yet. Over time,
+    /// concurrent readers therefore get equal shares of half the cache.
     func readAheadBytes(after sequentialBytes: Int, now: Instant) -> Int {
         min(
             sequentialBytes / Self.deliveredBytesPerUnreadByte,
@@ -200,9 +203,10 @@ final class RemoteReadCache: Sendable {
     /// Returns true if a reader may start to download `size` bytes of compressed or encrypted chunks
     /// (docs/design/tiered-storage.md).
     ///
-    /// A chunk cannot be split, so the chunks of a consumer's partitions may not fit into the cache together. The
-    /// consumer therefore finishes its cached chunks first. Only a fetch that has found no records, and has waited, may
-    /// use more memory and finally evict the unread records of other readers.
+    /// A chunk must be downloaded as a whole, so the cache may be too small for one chunk from each partition of a
+    /// consumer. When the cache is nearly full, this method therefore returns false, and the consumer first reads the
+    /// chunks that are already cached. The exception is a fetch that has found no records and has already waited. Such
+    /// a fetch may use more memory, and may even evict records that other readers have not read yet.
     func admitsChunks(size: Int, hasWaited: Bool, now: Instant) -> Bool {
         let unread = unreadBytes(now: now)
         if unread == 0 || unread + size <= bytesMax / 4 * 3 { return true }

@@ -7,8 +7,9 @@ internal import Model
 /// without further remote records no longer contributes to that budget. Without this count, a fast consumer of many
 /// small partitions would never get more than the initial budget.
 struct FinishedReads {
-    /// How long the delivered bytes still increase the download budget after the last reader has finished. The time is
-    /// short, because the broker cannot determine which consumer has read the bytes.
+    /// How long the bytes in this count still increase a fetch's download budget after the last reader has reached the
+    /// end of its remote records. The time is short, because the broker cannot determine which consumer has read the
+    /// bytes, so the count may also increase the budget of other consumers.
     private static let lifetime = Duration.seconds(2)
 
     private var bytes = 0
@@ -21,15 +22,15 @@ struct FinishedReads {
     }
 }
 
-/// The downloads that the remote reads of one fetch have requested on one shard (docs/design/tiered-storage.md). The
-/// reads use only cached records. After the last read, this object starts as many downloads as the consumer's budget
-/// allows.
+/// The downloads that the remote reads of one Fetch request need on one shard (docs/design/tiered-storage.md). The
+/// reads use only cached records, and add the downloads that they need to this object. After the last read, this object
+/// starts as many of the downloads as the fetch's budget allows.
 ///
-/// The *budget* limits the bytes that are downloaded but not delivered yet, over all partitions of the fetch. It is a
-/// small initial amount plus a fixed share of the bytes that these partitions have delivered. Only one download can
-/// exceed the budget, so that a fetch always makes progress.
+/// The *budget* limits the bytes that are downloaded but not yet delivered to the consumer, over all partitions of the
+/// fetch. The budget is a small initial amount plus a fixed fraction of the bytes that were already delivered from
+/// these partitions. One download may exceed the budget, so that a fetch always makes progress.
 final class FetchDownloads {
-    /// A read whose first batch is not completely cached.
+    /// A cache miss: a remote read for which the cache lacks all or part of the first record batch.
     struct Miss {
         /// True if the start of the batch is cached.
         let isStarted: Bool
@@ -71,8 +72,9 @@ final class FetchDownloads {
         var credit = budget - unreadBytes
         var postponed: [Miss] = []
         for miss in misses.filter({ !$0.isStarted }) + misses.filter(\.isStarted) {
-            // Reserve half of the download budget for batches that are already partly cached. Otherwise the first parts
-            // of many batches could use up the budget, and the batches would then be completed one at a time.
+            // Reserve half of the download budget for record batches that are already partly cached. Otherwise the
+            // first parts of many batches could use up the budget. The remaining parts could then be downloaded for
+            // only one batch at a time.
             guard credit >= (miss.isStarted ? 1 : budget / 2) else {
                 postponed.append(miss)
                 continue
@@ -80,7 +82,7 @@ final class FetchDownloads {
             credit -= miss.download(postponed.isEmpty ? credit / misses.count : 0)
             isProgressing = true
         }
-        // Read ahead only if no partition of the fetch is waiting for download budget.
+        // Read ahead only if no download that the fetch needs now was postponed for lack of budget.
         guard let first = postponed.first(where: \.isStarted) ?? postponed.first else {
             for readAhead in readAheads where credit > 0 { credit -= readAhead(credit) }
             return

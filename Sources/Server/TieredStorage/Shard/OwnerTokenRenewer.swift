@@ -21,19 +21,22 @@ final class OwnerTokenRenewer {
     /// An ownership token that was added to the cluster metadata, but is not yet in the bucket's owner object.
     private struct IssuedToken {
         let token: String
-        /// The offset of the cluster metadata before the token was added.
+        /// The offset of the metadata log that this broker had reached before it added the token.
         let offset: Offset
         /// The contents of the bucket's owner object when the token was issued.
         let owner: BucketOwner
     }
 
-    /// The number of runs of this task by which a broker delays the renewal of the ownership token for each active
-    /// broker with a lower ID. Usually only one broker therefore renews the token.
+    /// The delay before a broker renews the ownership token, counted in runs of this periodic task. The broker waits
+    /// this many runs for each active broker that has a lower ID. As a result, usually only one broker renews the
+    /// token.
     private static let runsPerRank = 3
 
     private let service: RemoteLogService
     private let context: ShardContext
-    /// The metadata offset at which this broker started, or at which it last saw a change of a topic's configs.
+    /// The offset of the metadata log at which this broker last saw a change of a topic's configs. Until the first such
+    /// change, the value is the offset at which the broker started. The task uses this offset to decide whether the
+    /// ownership token needs a renewal.
     private var changeOffset: Offset?
     /// The ownership token that the next run of this task writes to the bucket's owner object, or nil.
     private var renewal: IssuedToken?
@@ -80,8 +83,8 @@ final class OwnerTokenRenewer {
                 return finish(ownership.unconfirmedFailure(in: context))
             }
             let next = ownership.confirmingBrokers(in: owner, context)
-            // Update the owner object only while the broker's lease is being renewed. Otherwise its list of registered
-            // brokers may be outdated.
+            // Update the bucket's owner object only while the controller is renewing this broker's lease. Otherwise
+            // this broker's metadata may have an outdated list of registered brokers.
             if next != owner, context.node.lease.isRenewing(at: context.loop.clock) {
                 ownership.replace(with: next, in: context, finish)
             } else if renewsToken {
@@ -113,7 +116,7 @@ final class OwnerTokenRenewer {
 
     private func renewToken(of owner: BucketOwner) {
         guard let issued = renewal.take() else { return startRenewal(of: owner) }
-        // Another broker may have renewed the token in the meantime.
+        // Abandon this renewal if another broker has renewed the ownership token since this broker issued its token.
         guard owner.token == issued.owner.token, context.ownerTokens.contains(issued.token) else {
             return finish(nil)
         }

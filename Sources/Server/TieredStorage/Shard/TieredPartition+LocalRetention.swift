@@ -19,8 +19,8 @@ extension TieredPartition {
     func applyLocalRetention() {
         guard let tiering = settingsForLocalRetention() else { return }
         do throws(LogError) {
-            // Mark the log as tiered before any segment is deleted. A log with that mark also persists its start offset
-            // when `retention.ms` or `retention.bytes` deletes local segments.
+            // Durably mark the log as tiered before any segment is deleted. A log that is marked as tiered also
+            // persists its log start offset when `retention.ms` or `retention.bytes` deletes local segments.
             if partition.log.isOnDisk { try partition.log.markTiered() }
             // This call deletes nothing, because no segment is below offset zero. The call only rolls the active
             // segment if that segment has expired.
@@ -49,9 +49,12 @@ extension TieredPartition {
         return tiering
     }
 
-    /// Reads `__remote_log_metadata` to its end, and then applies the changed local retention. One metadata update can
-    /// disable and re-enable tiered storage, so the replica may not yet have read the leader's announcement that the
-    /// remote segments will be deleted (docs/design/tiered-storage.md).
+    /// Reads `__remote_log_metadata` to its end, and then applies local retention with the topic's changed settings.
+    ///
+    /// The read is necessary because one update of the cluster metadata can both disable and re-enable tiered storage.
+    /// While tiered storage was disabled, the leader may have announced in `__remote_log_metadata` that it will delete
+    /// the remote segments. The replica must see that announcement before it deletes its local copies
+    /// (docs/design/tiered-storage.md).
     private func reloadMetadata(for tiering: TieringConfiguration) {
         guard reloading.mayStart(at: context.loop.now) else { return }
         reloading.isRunning = true
@@ -93,7 +96,8 @@ extension TieredPartition {
     /// Verifies the remote segments that cover `offset..<end`. After each successful verification, deletes the local
     /// segments that the verified remote segment covers.
     ///
-    /// A damaged segment no longer counts as uploaded, so the leader uploads its local records again.
+    /// If a remote segment is damaged, its records no longer count as uploaded. The leader then uploads these records
+    /// again from its local log.
     private func confirmObjects(from offset: Offset, below end: Offset) {
         guard offset < end, isCurrent, let part = remoteLog().part(at: offset) else {
             return finish(\.confirming, "confirmUpload", nil) {}

@@ -16,10 +16,11 @@ struct AbortedTransactionSearch {
     var found: [AbortedTransaction] = []
 }
 
-/// All aborted transactions whose markers are in a range of remote offsets.
+/// A cache of all aborted transactions whose abort markers are in a range of remote offsets.
 ///
-/// Each read within a long transaction must search the transaction indexes up to the end of that transaction. With this
-/// copy, a sequential reader downloads these indexes once instead of once per read, even if they exceed the cache.
+/// Each read inside a long transaction must search the transaction indexes up to the end of that transaction. With this
+/// cache, a sequential reader downloads these indexes once instead of once per read, even if the indexes do not fit
+/// into the `RemoteReadCache`.
 struct ScannedAborts {
     private static let transactionsMax = 1_024
 
@@ -200,14 +201,14 @@ extension TieredPartition {
         }
     }
 
-    /// Returns a download request for the byte range `positions`, which the reader at `offset` needs. The cache has the
-    /// bytes from the reader's position up to `missingFrom`.
+    /// Returns a download request for the byte range `positions`, which the reader that fetches `offset` needs. The
+    /// cache already has the bytes from that reader's current byte position up to the byte position `missingFrom`.
     private func miss(
         of positions: Range<Int>, from missingFrom: Int, in segment: CachedSegment,
         at offset: Offset
     ) -> FetchDownloads.Miss {
-        // Count only the bytes up to `missingFrom` as unread. The cache has evicted any other bytes that were
-        // downloaded for this reader.
+        // Reset the reader's count of downloaded but unread bytes to the bytes that are still cached, which end at
+        // `missingFrom`. The cache has evicted any other bytes that were downloaded for this reader.
         let cachedBytes = max(missingFrom - (cursors[offset]?.position ?? missingFrom), 0)
         cursors[offset]?.unreadBytes = cachedBytes
         return FetchDownloads.Miss(isStarted: cachedBytes > 0) { [self] preferredBytes in

@@ -42,10 +42,10 @@ extension TieredPartition {
     /// True if the log start offset is below the first local segment, although neither the topic's configs nor the
     /// remote log metadata show that the partition was ever tiered.
     ///
-    /// Recovery cannot know whether a log without a manifest, such as a log of Apache Kafka, is tiered. Recovery
-    /// therefore assumes that the offsets between the checkpointed start offset and the first segment are remote. The
-    /// checkpoint of a log that is not tiered can be outdated or missing, and the assumption is then wrong
-    /// (docs/design/tiered-storage.md).
+    /// This state can arise in a log that has no manifest file, such as a log that Apache Kafka has written. Log
+    /// recovery cannot determine whether such a log is tiered. It therefore assumes that the offsets between the
+    /// checkpointed log start offset and the first local segment are in tiered storage. That assumption is wrong if the
+    /// log is not tiered and its checkpoint is outdated or missing (docs/design/tiered-storage.md).
     var wasNeverTiered: Bool {
         partition.log.remoteStartOffset != nil && partition.settings.tiering == nil && isLoaded
             && service.metadata[name.key] == nil && service.metadata.loss == nil
@@ -130,8 +130,8 @@ extension TieredPartition {
         discovery.isExcluded = {
             boundary?.excludes($0, of: number, localStart: localStart) == true
         }
-        // A restored topic can use remote segments of the cluster from which it was backed up. Keep these segments even
-        // if that cluster has since marked them as deleted.
+        // A topic that was restored from a backup can use remote segments of the original cluster. Keep these segments
+        // even if the original cluster has marked them as deleted after the backup.
         if let boundary, let localStart, log.earliestOffset < localStart {
             let attached = log.earliestOffset..<localStart
             discovery.isNeeded = { boundary.isOfSource($0) && attached.overlaps($0.offsets) }
@@ -153,8 +153,8 @@ extension TieredPartition {
         return gap.lowerBound < boundary.endOffset(of: name.key.partition)
     }
 
-    /// Adds the original cluster's remote segments that a restored partition uses to the remote log metadata. The
-    /// leader accepts writes in the meantime.
+    /// For a partition that was restored from a backup, adds to the remote log metadata the segments that the partition
+    /// uses from the original cluster's bucket. The leader continues to accept writes while this method runs.
     func indexAttachedSegments() {
         guard mayLead, recovering.mayStart(at: context.loop.now), lacksAttachedSegments else {
             return
@@ -166,7 +166,7 @@ extension TieredPartition {
         }.listSegments()
     }
 
-    /// Makes the replica the leader if the bucket has no record at or above the log end offset
+    /// Lets this elected replica start to lead if the bucket has no record at or above the local log end offset
     /// (docs/design/tiered-storage.md).
     private func leadIfLogReachesBucketEnd() {
         guard checkingBucket.mayStart(at: context.loop.now) else { return }

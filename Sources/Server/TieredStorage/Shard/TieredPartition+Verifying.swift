@@ -77,8 +77,8 @@ extension TieredPartition {
         let list = remoteLog().list
         if condition == .intact, unreadableSegment?.id == segment.id {
             unreadableSegment = nil
-            // Clear the read failure only if the segment was recorded as damaged. Any other read failure can have a
-            // cause that the verification does not check.
+            // The segment is intact, but clear the partition's read failure only if the segment was recorded as damaged
+            // before. Otherwise the read may have failed for a reason that the verification does not check.
             if list.isDamaged(segment) { readFailure = nil }
         }
         // Retention may have deleted the segment during the verification.
@@ -96,8 +96,9 @@ extension TieredPartition {
         service.ownership.confirm(mayClaim: false, in: context, append)
     }
 
-    /// Verifies the segment on which a read has failed, so that its damage is recorded. The leader also verifies the
-    /// damaged segments again, because an operator may have restored their objects.
+    /// Verifies the remote segment on which a read has failed, so that any damage is recorded in the remote log
+    /// metadata. The leader also verifies the segments that are already recorded as damaged, because an operator may
+    /// have restored their objects.
     func verifySuspectSegments() {
         let remote = remoteLog()
         if let segment = unreadableSegment, !remote.isReachable(segment) {
@@ -150,7 +151,8 @@ extension TieredPartition {
 }
 
 extension RemoteLog {
-    /// Returns true if a reader can still reach `segment`, because the segment has neither expired nor been replaced.
+    /// Returns true if reads can still use `segment`. That is the case unless the segment is below the log start offset
+    /// or other remote segments now serve its offsets.
     fileprivate func isReachable(_ segment: RemoteSegmentMetadata) -> Bool {
         [max(segment.startOffset, startOffset), segment.endOffset].contains {
             $0 >= startOffset && part(at: $0)?.segment.id == segment.id

@@ -20,7 +20,8 @@ final class TieredPartition {
         var failureCount = 0
         /// The earliest time at which the failed operation may be retried.
         var retryTime = Instant.zero
-        /// The time at which the running operation left its queue or completed its latest step.
+        /// The time at which the running operation last made progress, which means that it stopped waiting in a queue
+        /// or completed a step. The partition's status uses this time to show how long an upload has been stalled.
         var progressTime: Instant?
 
         func mayStart(at now: Instant) -> Bool { !isRunning && now >= retryTime }
@@ -52,7 +53,8 @@ final class TieredPartition {
     /// The state of the task that verifies the remote segments on which a read has failed, or that are recorded as
     /// damaged.
     var verifyingSuspects = Activity()
-    /// True once an elected replica has searched the bucket for segments that the metadata lacks.
+    /// True once this replica, after its election as leader, has searched the bucket for segments that the remote log
+    /// metadata lacks.
     var hasDiscoveredSegments = false
     /// The topic's tiered storage settings at the time when the replica last started to load the metadata.
     var loadedSettings: TieringConfiguration?

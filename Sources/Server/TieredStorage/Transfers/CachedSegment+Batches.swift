@@ -17,7 +17,7 @@ struct SegmentCursor {
     var indexedOffset: Offset?
     /// The number of bytes that this reader has read or skipped sequentially, without a seek, up to this position.
     var sequentialBytes = 0
-    /// The number of bytes that were downloaded for this reader, and that the reader has not passed yet.
+    /// The number of bytes that were downloaded for this reader, but that the reader has neither read nor skipped yet.
     var unreadBytes = 0
 
     /// Creates a cursor at the start of `metadata`.

@@ -19,11 +19,11 @@ enum ReadInterruption: Error {
     case failed(RemoteLogFailure, RemoteSegmentMetadata? = nil)
 }
 
-/// A view of a remote segment through the `RemoteReadCache`. Each method returns immediately. If the manifest or an
-/// index is not cached, the method starts its download and throws. Only `download` and `readAhead` download records.
+/// A view of a remote segment through the `RemoteReadCache`. No method blocks. If the segment's manifest or an index is
+/// not cached, a method starts that download and throws. Only `download` and `readAhead` download records.
 ///
-/// A reader that misses the cache downloads at most one block. Read-ahead downloads up to a group of blocks with one
-/// request. Each download is one cache entry (docs/design/tiered-storage.md).
+/// After a cache miss, a reader downloads at most one block (`RemoteReadCache.blockBytes`). Read-ahead can download
+/// several blocks with one request. Each download becomes one cache entry (docs/design/tiered-storage.md).
 struct CachedSegment {
     /// A cache entry, and the positions that this reader takes from that entry.
     private struct Source {
@@ -49,8 +49,8 @@ struct CachedSegment {
     private let loop: any EventLoop
     /// The reader to wake after a download, or nil if the segment is only read ahead.
     var waiter: ReadWaiter?
-    /// True if the fetch has already waited for records (`RemoteReadRequest.hasWaited`). Only such a read may evict the
-    /// unread records of other readers.
+    /// True if the fetch that this read belongs to has already waited for records (`RemoteReadRequest.hasWaited`). Only
+    /// then may the read evict cached records that other readers have not read yet.
     var hasWaited = true
     /// The number of bytes of records whose downloads this reader has started.
     private(set) var requestedBytes = 0
@@ -171,9 +171,11 @@ struct CachedSegment {
         try load(positions, downloadBytes: nil)
     }
 
-    /// Starts to download the part of `positions` that is not cached, and throws the reason why the reader must wait.
+    /// Starts to download the part of the byte range `positions` that is not cached. If the reader must wait for the
+    /// download, this method throws a `ReadInterruption` that gives the reason.
     ///
-    /// - Parameter preferredBytes: The size to which a smaller download is extended, if the cache has enough memory.
+    /// - Parameter preferredBytes: The preferred download size. If fewer bytes are missing, the download is extended to
+    ///   this size, provided that the cache has enough memory.
     mutating func download(_ positions: Range<Int>, preferredBytes: Int) throws(ReadInterruption) {
         try load(positions, downloadBytes: preferredBytes)
     }
@@ -212,8 +214,8 @@ struct CachedSegment {
     }
 
     /// Throws if the cache has too little free memory for the compressed or encrypted chunks in `needed`. Before it
-    /// throws, this method drops the bytes before the reader's next batch from the reader's cache entry, which frees
-    /// memory for other partitions.
+    /// throws, this method shrinks the cache entry that the reader is using, so that the entry starts at the reader's
+    /// next batch. Other partitions can then use the freed memory.
     private func requireAdmission(
         of needed: [(key: RemoteReadCache.Key, size: Int)], toRead positions: Range<Int>
     ) throws(ReadInterruption) {
@@ -225,8 +227,8 @@ struct CachedSegment {
         if let records = source(at: start)?.records, records.positions.lowerBound < start {
             cache.keepEnd(of: records, in: metadata.id, from: start, now: loop.now)
         }
-        // Retry at once if the fetch has not waited yet, because its `fetch.max.wait.ms` may be shorter than the
-        // backoff.
+        // If the fetch has not waited yet, let it retry without a backoff. The fetch's `fetch.max.wait.ms` may be
+        // shorter than the backoff, and the fetch would then expire before the retry.
         throw .throttled(until: hasWaited ? loop.now + Self.fullCacheBackoff : loop.now)
     }
 
@@ -320,7 +322,8 @@ struct CachedSegment {
         return true
     }
 
-    /// Returns the byte ranges of all possible cache entries that overlap `positions`.
+    /// Returns every byte range that overlaps `positions` and that the cache could hold as an entry. The result
+    /// includes ranges that are not currently cached.
     private func entryRanges(overlapping positions: Range<Int>) throws(ReadInterruption)
         -> [Range<Int>]
     {
@@ -328,7 +331,8 @@ struct CachedSegment {
         return ranges.ranges(overlapping: positions) + ranges.ends(from: positions.lowerBound)
     }
 
-    /// Allows the eviction of the entries that a reader has finished with after reading `positions`.
+    /// Allows the cache to evict the entries that a reader no longer needs after it has read the byte range
+    /// `positions`.
     func release(_ positions: Range<Int>) throws(ReadInterruption) {
         for entry in try entryRanges(overlapping: positions)
         where entry.upperBound <= positions.upperBound {

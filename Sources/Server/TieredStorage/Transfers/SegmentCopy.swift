@@ -10,8 +10,9 @@ internal import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// One attempt of a leader to upload a segment. It waits for the copy quota, records the start of the copy, uploads
-/// the objects and records the end of the copy. Each attempt has a new segment ID. Confined to the partition's loop.
+/// One attempt of a leader to upload a segment. The attempt waits for the copy quota, writes the start of the upload to
+/// the remote log metadata, uploads the objects, and writes the end of the upload to that metadata. Each attempt has a
+/// new segment ID. Confined to the partition's event loop.
 final class SegmentCopy {
     private typealias UploadResult = Result<UploadedSegment, RemoteStorageError>
 

@@ -6,12 +6,13 @@ internal import RemoteStorage
 internal import Replicas
 internal import ServerCore
 
-/// One step in the deletion of some remote segments of one partition (docs/design/tiered-storage.md). Any broker can
+/// One of the two steps that delete remote segments of one partition (docs/design/tiered-storage.md). Any broker can
 /// repeat a step.
 ///
-/// The first step records the start of the deletion, writes an empty object (the deletion mark) beside each segment,
-/// and records the start of the grace period. The second step follows the grace period. It removes the objects, and
-/// records the end of the deletion.
+/// The first step writes the start of the deletion to the remote log metadata. It then stores an empty object (the
+/// deletion mark) beside each segment in the bucket, and writes the start of a grace period to the metadata. The second
+/// step runs after the grace period. It removes the segments' objects from the bucket, and writes the end of the
+/// deletion to the metadata.
 struct SegmentDeletion {
     /// The number of segments that share one append to the metadata topic.
     private static let segmentsMax = 32
@@ -37,8 +38,8 @@ struct SegmentDeletion {
         return due.filter { !list.isInGracePeriod($0, of: delay, at: now) }
     }
 
-    /// Prepares the next deletion step for at most `segmentsMax` of the segments in `due`. None of these segments may
-    /// be in its grace period.
+    /// Prepares the next deletion step for at most `segmentsMax` of the segments in `due`. The caller must omit the
+    /// segments that are marked as deleted and whose grace period has not ended yet.
     init(
         _ due: [RemoteSegmentMetadata], of name: RemotePartitionName, service: RemoteLogService,
         context: ShardContext
@@ -56,7 +57,8 @@ struct SegmentDeletion {
     /// Marks the segments as deleted, or removes their objects if `removesObjects` is true. The caller must have
     /// confirmed that this cluster owns the bucket.
     ///
-    /// - Parameter logStart: The log start offset to record with the start of the deletion.
+    /// - Parameter logStart: The log start offset that is written to the remote log metadata together with the start of
+    ///   the deletion.
     func run(logStart: RecordedLogStart? = nil, then: @escaping (RemoteLogFailure?) -> Void) {
         let starts = segments.filter { $0.state != .deleteStarted }.map {
             RemoteLogEvent.Change.updated(

@@ -17,8 +17,9 @@ internal import Telemetry
 final class SegmentDiscovery {
     private typealias Candidate = (metadata: RemoteSegmentMetadata, isDeleted: Bool)
 
-    /// How long a replica waits for the object store's first response before it leads without checking the bucket. The
-    /// timeout applies only if the replica has local records or known remote segments.
+    /// How long an elected replica waits for the object store's first response. After this timeout, the replica starts
+    /// to lead without checking the bucket. The timeout applies only if the replica has local records or the remote log
+    /// metadata lists segments of the partition.
     private static let listingTimeout = Duration.seconds(3)
     private static let objectsMax = 3_000_000
     /// The number of segment manifests that are read concurrently. These segments are added to `__remote_log_metadata`
@@ -39,8 +40,8 @@ final class SegmentDiscovery {
     var localRecordsStart: Offset?
     /// Returns true if a segment in the bucket must not be added to the remote log metadata.
     var isExcluded: (RemoteSegmentMetadata) -> Bool = { _ in false }
-    /// Returns true if the partition needs the given segment. Such a segment is kept even if another cluster has marked
-    /// it as deleted in the bucket.
+    /// A function that returns true if the partition needs the given remote segment. The search does not treat such a
+    /// segment as deleted, even if another cluster has marked the segment as deleted in the bucket.
     var isNeeded: (RemoteSegmentMetadata) -> Bool = { _ in false }
 
     /// Creates the search for one partition and leader epoch.
@@ -59,10 +60,11 @@ final class SegmentDiscovery {
     private var list: RemoteSegmentList? { service.metadata[name.key] }
 
     func start() {
-        // If the object store is unavailable, skip the search so that producers are not blocked, unless the partition
-        // shows a sign of data loss. Remote log metadata that extends beyond the local log is such a sign. An
-        // interrupted search may then have added only some of the bucket's segments to the metadata, and a leader that
-        // skipped the search would reuse the offsets of the other segments.
+        // If the object store is unavailable, the replica normally skips the search of the bucket, so that producers
+        // are not blocked. The replica must not skip the search if the partition shows a sign of data loss, such as
+        // remote log metadata that extends beyond the local log. In that case an earlier, interrupted search may have
+        // added only some of the bucket's segments to the metadata. A leader that skipped the search would reuse the
+        // offsets of the segments that were not added.
         let isBehindIndex =
             list?.segments.contains { $0.state == .copyFinished && $0.endOffset >= logEnd } == true
         let hasHistory = (logEnd > .zero || list != nil) && !isBehindIndex
@@ -126,9 +128,9 @@ final class SegmentDiscovery {
             switch result {
             case .failure(let error): finish(RemoteLogFailure(RemoteStorageError.store(error)))
             case .success(let inventory):
-                // Read the remote log metadata to its end. A leader records a segment there before it uploads the
-                // objects, so a segment that is still unknown afterwards cannot be a former leader's upload in
-                // progress.
+                // Read the remote log metadata to its end. A leader adds a segment to that metadata before it uploads
+                // the segment's objects. If the metadata still lacks a listed segment after this read, that segment is
+                // therefore not an unfinished upload of a former leader.
                 service.metadata.catchUp(name.key, in: context) { [self] failure in
                     guard failure == nil else { return finish(failure) }
                     indexUnknownSegments(of: inventory)
@@ -159,8 +161,9 @@ final class SegmentDiscovery {
         }
     }
 
-    /// Adds the segments to the remote log metadata in ascending offset order. After an interruption the last segment
-    /// is thus still missing from the metadata, so the next attempt detects that the work is incomplete.
+    /// Adds the segments to the remote log metadata in ascending offset order. If this work is interrupted, the
+    /// metadata therefore still lacks the segment with the highest offsets, and the next search detects that the work
+    /// is incomplete.
     private func index(_ segments: ArraySlice<ListedSegment>) {
         typealias Outcome = Result<DescribedSegment, RemoteStorageError>
         let batch = Array(segments.prefix(Self.batchSize))
@@ -184,8 +187,10 @@ final class SegmentDiscovery {
     }
 
     /// Checks that the segments in `candidates` belong to this cluster, adds them to the remote log metadata, and
-    /// continues with `remaining`. The candidates wait while a remaining segment overlaps them, because neither of two
-    /// conflicting segments may be added.
+    /// continues with the segments in `remaining`.
+    ///
+    /// If the next remaining segment overlaps a candidate, this method postpones all candidates until that segment can
+    /// be checked with them. Overlapping segments may have conflicting records, and then neither segment may be added.
     private func indexCandidates(before remaining: ArraySlice<ListedSegment>) {
         if let next = remaining.first,
             candidates.contains(where: { $0.metadata.endOffset >= next.name.startOffset })
@@ -249,8 +254,8 @@ final class SegmentDiscovery {
         guard segment.lastEpoch > leaderEpoch else {
             return RemoteLogEvent.Change.indexing(segment, isDeleted: candidate.isDeleted)
         }
-        // Skip the segment. The cluster that owns the bucket has uploaded it in a leader epoch that this cluster has
-        // not seen.
+        // The segment has a higher leader epoch than this cluster has reached. Skip the segment if another cluster owns
+        // the bucket, because that cluster has then uploaded the segment.
         if isBucketOfOtherCluster || service.ownership.denial?.reason == .otherAddresses {
             return []
         }

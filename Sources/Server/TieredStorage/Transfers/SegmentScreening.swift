@@ -47,8 +47,8 @@ final class SegmentScreening {
     func screen(
         _ segments: [RemoteSegmentMetadata], deleted: Set<UUID>, then: @escaping Completion
     ) {
-        // Skip the segments that end before the local log, because they can neither replace a local record nor make the
-        // log restart at a later offset.
+        // Compare only the remote segments that overlap the local log. A segment that ends before the local log starts
+        // can neither replace a local record nor cause the local log to be reset to a later offset.
         let first = min(partition.log.logStartOffset, logEnd - 1)
         let reaching = segments.filter { $0.endOffset >= first && $0.startOffset < logEnd }
         compareWithLog(reaching[...]) { [self] failure in
@@ -69,9 +69,9 @@ final class SegmentScreening {
     func admits(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !rejected.contains(segment.id) else { return false }
         guard segment.endOffset >= logEnd, logEnd > .zero, !isLogEndConfirmed else { return true }
-        // No remote segment contains the local log's last batch, for example because retention has deleted that
-        // segment. The records therefore cannot be compared. Accept a segment beyond the local log only if nothing
-        // suggests that another cluster has uploaded it.
+        // No newly discovered segment contains the local log's last batch, for example because retention has deleted
+        // that segment. A comparison of records therefore cannot show that `segment` continues the local log. Accept
+        // `segment` only if nothing suggests that another cluster has uploaded it.
         let remote = remoteLog()
         let mayBeCopy = service.ownership.denial?.reason == .otherAddresses
         guard remote.list.hasForeignSegments || mayBeCopy && remote.part(at: logEnd - 1) == nil
@@ -82,11 +82,11 @@ final class SegmentScreening {
         return false
     }
 
-    /// Compares the last local batch with the remote batch at the same offset. This check runs before the local log is
-    /// reset to start at the end of a later remote segment.
+    /// Compares the last local batch with the remote batch at the same offset. This check runs before a replica
+    /// discards its local log and continues at the end offset of a later remote segment.
     ///
     /// If the two batches differ although their leader epochs are equal, this method marks the compared remote segment
-    /// and all later segments as containing different records (`otherRecords`).
+    /// and all later remote segments as `otherRecords`. That mark means that their records differ from the local log.
     func screenRestart(then: @escaping Completion) {
         let (log, offset) = (partition.log, logEnd - 1)
         let later = remoteLog().list.segments(reaching: offset).filter {
@@ -177,8 +177,9 @@ final class SegmentScreening {
             of: segments.map(locate), with: indexed.map(locate), completion: resume)
     }
 
-    /// Rejects the remote segments that have conflicting records at the same offsets. Returns a failure if a conflict
-    /// lies beyond the local log and the replica cannot determine which segment belongs to its own cluster.
+    /// Excludes from the remote log metadata the segments that `conflicts` rejects. In a conflict, two remote segments
+    /// have different records at the same offset. Returns a failure if that offset is beyond the local log and the
+    /// replica cannot determine which of the two segments belongs to its own cluster.
     private func reject(_ conflicts: [SegmentConflict]) -> RemoteLogFailure? {
         for conflict in conflicts {
             let isAmbiguous = conflict.rejected.count > 1

@@ -173,7 +173,8 @@ package final class DiskFile {
         for change in changes[..<whole] { apply(change, to: &left) }
         guard case .wrote(let bytes, let offset) = changes[whole] else { return }
         var count = random.nextInt(bytes.count + 1)
-        // A sector is overwritten atomically. An append can end anywhere, because the file size is stored separately.
+        // Tear a write inside the file only at a sector boundary, because a disk overwrites a sector atomically. An
+        // append can be torn at any byte, because the file system stores the file size separately.
         if offset + count < left.size {
             count = max(0, count - (offset + count) % Self.sectorBytes)
         }

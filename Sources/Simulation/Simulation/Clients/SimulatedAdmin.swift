@@ -32,10 +32,10 @@ public final class SimulatedAdmin: @unchecked Sendable {
 
     // MARK: Operations
 
-    /// Creates a topic. The request goes to `node` if one is given, and otherwise to any broker.
+    /// Creates a topic. The request goes to `node` if a node is given, and otherwise to any broker.
     ///
-    /// - Parameter attachment: The topic ID and the first leader epoch, if the new topic adopts the segments in a
-    ///   bucket.
+    /// - Parameter attachment: The topic ID and the first leader epoch of a topic that is recreated from existing
+    ///   segments in the tiered storage bucket. Nil for an ordinary topic.
     public func createTopic(
         _ name: Identifier, partitionCount: Int32, replicationFactor: Int16 = 3,
         settings: [(name: String, value: String)] = [], through node: BrokerID? = nil,

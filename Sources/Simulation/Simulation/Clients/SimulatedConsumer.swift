@@ -73,8 +73,8 @@ public final class SimulatedConsumer: @unchecked Sendable {
         }
     }
 
-    /// Returns the records that determine the consumer's state: all records, or the latest value of each key if the
-    /// consumer tracks keys.
+    /// Returns the records that the consumer has read from the partition. If `tracksKeys` is true, the result has only
+    /// the latest record of each key that has not been deleted.
     func currentRecords(of partition: TopicPartition) -> [(offset: Offset, text: String)] {
         let latest = Set(latestOffsets[partition, default: [:]].values)
         return records[partition, default: []].filter { !tracksKeys || latest.contains($0.offset) }

@@ -163,7 +163,8 @@ public final class Workload {
         Self.check([self], on: cluster, within: limit).first?.records ?? [:]
     }
 
-    /// Reads the topics of several workloads at the same time, and reports any violations. Returns the consumers.
+    /// Reads the topics of several workloads at the same time, and checks the records against each workload's history.
+    /// Returns the consumers that have read the topics.
     @discardableResult
     static func check(
         _ workloads: [Workload], on cluster: SimulatedCluster, within limit: Duration = .seconds(30)
@@ -193,8 +194,9 @@ public final class Workload {
         return readers
     }
 
-    /// Returns the consumed records in `read`, except for the records that retention has deleted. Retention can
-    /// overtake a consumer, which then skips some of the deleted records.
+    /// Returns the consumed records in `read` that retention has not deleted yet. The deleted records are omitted
+    /// because a consumer may have read only some of them, if retention has moved the log start offset past its
+    /// position.
     private func retainedRecords(among read: [TopicPartition: [(offset: Offset, text: String)]])
         -> [TopicPartition: [(offset: Offset, text: String)]]
     {

@@ -66,7 +66,8 @@ public final class SimulatedCluster {
         for node in nodes { node.format(clusterID: clusterID, voters: voters) }
         if let neighbor {
             network.observer = ClusterObservers([neighbor, self])
-            // The client hosts of the two clusters must have different addresses.
+            // Number this cluster's client hosts from 10,000, so that their addresses differ from the addresses of the
+            // other cluster's client hosts.
             clientCount = 10_000
         }
     }

@@ -91,7 +91,8 @@ public final class SimulatedNode: @unchecked Sendable {
     /// The metadata image that the node published most recently.
     public private(set) var metadata: MetadataImage?
 
-    /// Returns the sorted paths of a replica's files, without the files that the node has set aside.
+    /// Returns the sorted paths of the files in a replica's partition directory whose names end in `suffix`. The result
+    /// omits the files that the node has moved out of that directory but has kept on disk (set aside).
     func paths(of partition: TopicPartition, endingIn suffix: String) -> [String] {
         directories.map { "\($0)/\(partition)" }.flatMap { path in
             (disk.directory(at: path)?.entries.keys.filter { $0.hasSuffix(suffix) } ?? []).sorted()
@@ -272,8 +273,8 @@ public final class SimulatedNode: @unchecked Sendable {
 
     private func logging() -> Logging {
         let name = "node \(id.rawValue)" + (isDuplicate ? " (duplicate)" : "")
-        // The log level must not depend on whether the timeline is recorded. The log summarizes partition events with
-        // timers, so another level would change the simulation's trace.
+        // Use the same log level whether or not the timeline is recorded. The diagnostic log uses timers to summarize
+        // partition events, so a different level would change the sequence of simulated events.
         return Logging(
             level: .info,
             clock: { [time, clock] in clock.time(at: time) }

@@ -48,7 +48,8 @@ extension SimulatedObjectStore {
         }
     }
 
-    /// Returns a healthy store that has the same objects, and that runs in another virtual time.
+    /// Returns a copy of this object store that has the same objects and no faults. The copy runs on the separate
+    /// simulated clock `time`.
     func copy(in time: VirtualTime) -> SimulatedObjectStore {
         let copy = SimulatedObjectStore(time: time, seed: UInt64(requestCount))
         for key in keys { copy[key] = self[key] }

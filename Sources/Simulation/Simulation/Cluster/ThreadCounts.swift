@@ -1,10 +1,11 @@
 internal import Model
 
-/// The numbers of data loops and cleaner threads of one simulated node.
+/// The number of data loops and the number of log cleaner threads of one simulated node. A data loop is an event loop
+/// that serves partitions.
 ///
-/// The numbers come from their own random stream, so they do not affect the seed's other random choices. In half of the
-/// seeds, all nodes have the same number of loops, as in most real clusters. In the other seeds, each node chooses
-/// another number whenever it starts.
+/// A separate random number generator chooses these numbers, so they do not affect the seed's other random choices. In
+/// half of the seeds, all nodes have the same number of data loops, as in most real clusters. In the other seeds, each
+/// node chooses its number of data loops again whenever it starts.
 struct ThreadCounts {
     /// The possible ranges for the number of event loops. A seed chooses each element with the same probability. The
     /// small ranges are repeated, because each event loop adds timers and replica fetchers, which make the simulation

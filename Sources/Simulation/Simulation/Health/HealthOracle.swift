@@ -96,8 +96,8 @@ final class HealthOracle {
                     $0.isOf(.quorumMajority, .voterReplaced, .voterBehind)
                 }
         case .missingRecords(let partition):
-            // Accept any problem of this partition other than failing writes or reads. The health checks can report the
-            // missing records themselves only after the broker that had these records has returned.
+            // Accept any reported problem of this partition as an explanation, except for failing writes or reads. The
+            // health checks cannot report the record loss directly until the broker that had the records has returned.
             return report.problems.contains {
                 $0.partitions.contains(partition) && !$0.isOf(.writesFailing, .readsFailing)
             }
@@ -131,8 +131,8 @@ final class HealthOracle {
                     read[partition] = (consumed, now)
                 }
             }
-            // Consider all stalled partitions as possible causes, because one blocked partition fills the producer's
-            // buffer and stalls the others.
+            // Treat every stalled partition as a possible cause of the outage. One blocked partition can fill the
+            // producer's buffer, which stalls the other partitions too.
             for (outage, progress) in [
                 (Outage.writes(workload.topic), written), (.reads(workload.topic), read),
             ] {
@@ -216,11 +216,12 @@ final class HealthOracle {
         return false
     }
 
-    /// Returns true if the partition's history justifies a health finding that reports lost records, or records that a
-    /// broker has set aside (removed from the log, but kept on disk).
+    /// Returns true if the partition's history justifies a health finding. The finding reports either lost records or
+    /// records that a broker has set aside (removed from the log, but kept on disk).
     ///
-    /// A replica that has lost synced records may become the leader if no other replica has these records. The broker
-    /// must then report the loss, because it cannot determine that the records were uncommitted.
+    /// A report of lost records is justified if a replica has become the leader after its disk lost synced records.
+    /// Such an election is allowed if no other replica has these records. The new leader must still report the loss,
+    /// because it cannot determine whether the records were committed.
     private func isConfirmed(_ finding: HealthFinding, in partition: TopicPartition) -> Bool {
         finding.isOf(.lostRecords)
             ? cluster.checker.hadLeaderWithLostEnd(in: partition)
@@ -241,9 +242,9 @@ final class HealthOracle {
                 && finding.evidence.contains("stray-log")
     }
 
-    /// Returns the partitions that a health finding names, except for those whose leader has reported a lost journal.
-    /// Such a leader cannot know whether it lacks records. The invariant `intactLogsAreWhole` checks that its disk was
-    /// really damaged.
+    /// Returns the partitions that a health finding names, except for the partitions whose leader has reported a lost
+    /// journal. Such a leader cannot determine whether it lacks records, so its report is not a false alarm. The
+    /// invariant `intactLogsAreWhole` checks that the leader's disk was really damaged.
     private func partitionsWithIntactJournal(in finding: HealthFinding) -> [TopicPartition] {
         finding.partitions.filter { !finding.evidence.contains("\($0) (missing-journal)") }
     }
@@ -254,10 +255,10 @@ final class HealthOracle {
     }
 }
 
-/// Makes the health checker take part in a randomized (swarm) simulation. Random faults end within seconds, so the
-/// checker also prolongs some faults until they must be reported.
+/// Adds `HealthOracle` to the randomized (swarm) simulations. Random faults end within seconds, before the health
+/// checks have to report them. The oracle therefore prolongs some faults until a report is required.
 extension HealthOracle: SwarmPart {
-    /// The time without progress after which a client may be affected by an outage.
+    /// If a client has made no progress for this long, the oracle assumes that an outage may have started.
     private static let stallMin = Duration.seconds(2)
 
     /// Delays the healing of the current faults for `outageMax`, if these faults cause an outage.

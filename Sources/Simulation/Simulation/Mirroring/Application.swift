@@ -19,8 +19,8 @@ final class Application: @unchecked Sendable {
     /// to this partition.
     static let queue = TopicPartition("queue-repartition", 0)
     static let queueGroup: Identifier = "queue"
-    /// The application numbers the values in its repartition topic and the names of its bank transfers. Each start of
-    /// the application raises the first of these numbers by this amount.
+    /// The distance between the number ranges of two consecutive starts of the application. Start number `n` numbers
+    /// its repartition topic values and its bank transfers from `n * generationDistance` on.
     static let generationDistance = 100_000
     private static let notesPerBatch = 6
 
@@ -40,8 +40,8 @@ final class Application: @unchecked Sendable {
         bank = BankApplication(in: cluster, pauseMax: 1_500)
         (bank.transferCount, bank.auditsSlowly) = (nextNumber, true)
         bank.hasLongTransfers = true
-        // Each start of the application retires one of the bank's transactional producers (tellers). If the last
-        // transfer of that producer is lost, no later record of the same producer can hide the loss.
+        // Shift the range of transactional IDs by one at each start of the application, so that one ID is never used
+        // again. If the last transfer with that ID is lost, no later record with the same ID can hide the loss.
         bank.firstTeller = generation
         bank.start()
         host.runtime.loop.post { [self] in
@@ -76,8 +76,9 @@ final class Application: @unchecked Sendable {
         }
     }
 
-    /// Produces a record to the repartition topic. In half of the calls, the method then commits the next offset and
-    /// deletes the topic's records, as Kafka Streams does after it has processed them.
+    /// Produces a record to the repartition topic. In half of the calls, the method then commits the offset after that
+    /// record as the consumer group's offset, and deletes all records below that offset. Kafka Streams does the same
+    /// after it has processed the records of a repartition topic.
     private func enqueue(with producer: LoopProducer, _ admin: LoopAdmin) {
         let record = ProducerRecord(
             topic: Self.queue.topic, partition: 0, value: SharedBytes(utf8: "\(nextNumber)"))

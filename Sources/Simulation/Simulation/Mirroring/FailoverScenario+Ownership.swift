@@ -3,10 +3,12 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// The checks that exactly one of the two clusters accepts writes to a topic, or that the mirror reports the exception.
+/// The checks that exactly one of the two clusters accepts writes to a topic. If both clusters or neither cluster
+/// accepts writes, the cluster mirror must report that state.
 extension FailoverScenario {
     private static let shortSwitchTimeout = Duration.seconds(4)
-    /// The time within which the mirror must cancel and report a planned failover (`--switch`) whose link has failed.
+    /// If the link between the clusters fails during a planned failover (`--switch`), the mirror must cancel the
+    /// failover and report the cancellation within this time.
     private static let cancellationTimeout = Duration.seconds(40)
 
     /// Returns the topics in a cluster that a planned failover (`--switch`) has made read-only.
@@ -44,7 +46,8 @@ extension FailoverScenario {
     }
 
     /// Begins a planned failover (`--switch`), and breaks the link between the clusters as soon as the source cluster
-    /// is read-only. Checks that the brokers cancel the failover without the tool, and make the source writable again.
+    /// is read-only. Checks that the brokers cancel the failover and make the source cluster writable again, without
+    /// any further request from the command-line tool.
     func interruptSwitch() throws(MirrorViolation) {
         for site in [writable, standby] { site.endFaults() }
         try waitUntilHealthy([writable, standby])
@@ -78,9 +81,9 @@ extension FailoverScenario {
         }
     }
 
-    /// Repeats a planned failover (`--switch`) until all topics have failed over, as the tool advises. The command
-    /// covers only the topics that the mirror has when the command begins. Its verification must therefore fail if the
-    /// mirror has added a topic since then.
+    /// Repeats a planned failover (`--switch`) until all topics have failed over, as the command-line tool advises. One
+    /// `--switch` command covers only the topics that the mirror has when the command begins. If the mirror has added a
+    /// topic after that point, the request that verifies the failover must fail, and this method checks that it does.
     func switchRemainingTopics() throws(MirrorViolation) {
         while true {
             try wait(until: "the switch has ended") {
@@ -103,8 +106,8 @@ extension FailoverScenario {
 
     // MARK: Leftover topics
 
-    /// The topic that only the standby cluster has since the last failover (`leftoverTopic`), or nil if there is no
-    /// such topic or the mirror excludes it.
+    /// The value of `leftoverTopic`, which is a topic that exists only in the standby cluster after the last failover.
+    /// The value is nil if there is no such topic, or if the mirror's definition excludes the topic.
     private var unprotectedTopic: Identifier? {
         let definition = standby.cluster.checker.committedMetadata.definition(
             ofMirror: Self.mirrorName)
@@ -113,8 +116,8 @@ extension FailoverScenario {
         }
     }
 
-    /// Checks that a planned failover is rejected while a selected topic exists only in the standby cluster
-    /// (`leftoverTopic`). Then excludes that topic from the mirror.
+    /// Checks that a planned failover of all topics is rejected while a topic (`leftoverTopic`) exists only in the
+    /// standby cluster. Then excludes that topic from the mirror.
     func excludeLeftoverTopic() throws(MirrorViolation) {
         guard let topic = unprotectedTopic else { return }
         var preview = command(.switchOver, topics: [".*"])
@@ -127,9 +130,9 @@ extension FailoverScenario {
         try wait(until: "\(topic) is excluded") { standby.admin.isIdle }
     }
 
-    /// Checks the topics that a failover has reported as unprotected by the mirror. The list must contain only
-    /// `unprotectedTopic`, or be empty if there is no such topic. That topic exists only in the standby cluster, and
-    /// can contain parts of transactions.
+    /// Checks a failover's list of the topics that the mirror has not copied (unprotected topics). The list must
+    /// contain only `unprotectedTopic`, or be empty if that property is nil. That topic exists only in the standby
+    /// cluster, and can contain some of the records of a transaction.
     func checkReport(ofUnprotected reported: [Identifier]) throws(MirrorViolation) {
         let expected = [unprotectedTopic].compactMap { $0 }
         if let topic = expected.first { timeline.add("the failover must report \(topic)") }

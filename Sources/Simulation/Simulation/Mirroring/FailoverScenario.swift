@@ -68,9 +68,9 @@ package final class FailoverScenario {
     private func run() throws(MirrorViolation) {
         try createTopics()
         application = Application(on: writable.cluster, generation: 0)
-        // With tiered storage, run only two rounds, so that the tiered cluster is never the destination of a later
-        // failback. A failback must remove diverged records from the destination's logs, and cannot remove uploaded
-        // records.
+        // With tiered storage, run only two failovers, so that no further failback has the tiered cluster as its
+        // destination. A failback must remove diverged records from the destination's logs, but cannot remove records
+        // that were uploaded to tiered storage.
         let roundCount = isTiered || isChosen(oneIn: 2) ? 2 : 3
         while round < roundCount {
             try startMirror()
@@ -125,8 +125,9 @@ package final class FailoverScenario {
             failoverChoiceCode: FailoverChoice.exact.rawValue, isConfirmed: true)
     }
 
-    /// Starts the mirror on the standby cluster. After the first failover, this start is a failback. Returns once a
-    /// failover would keep all bank transfers that had been acknowledged when the faults ended.
+    /// Starts the mirror that copies the writable cluster to the standby cluster. If a failover has already occurred,
+    /// this mirror copies in the reverse direction (a failback). Returns once the mirror has copied enough that a
+    /// failover would keep every bank transfer that was acknowledged before the faults ended.
     private func startMirror() throws(MirrorViolation) {
         standby.endFaults()
         let moved = writable.cluster.checker.committedMetadata.clusterMirror(Self.mirrorName)
@@ -176,7 +177,8 @@ package final class FailoverScenario {
     private func waitForCut() throws(MirrorViolation) {
         transfers.required.formUnion(application?.bank.acknowledged ?? [])
         let (checker, start) = (standby.cluster.checker, time.wallTime)
-        // Allow another 300 ms, because the markers of an acknowledged transaction may not have been written yet.
+        // Wait for failover offsets (a cut) that the mirror has chosen at least 300 ms from now. The delay is needed
+        // because the markers of an acknowledged transaction may not have been written yet.
         let cutTime = start + .milliseconds(300)
         try wait(until: "a new cut has all topics and groups") {
             let (image, topics) = (checker.committedMetadata, mirroredTopics)
@@ -247,12 +249,13 @@ package final class FailoverScenario {
 
     // MARK: Failover
 
-    /// Waits a few seconds for a cut whose end offset lies inside a batch. A cut is the set of offsets to which a
-    /// failover truncates the mirrored partitions. A failure at a random time would rarely test that case.
+    /// Waits a few seconds until the mirror's newest cut has an offset that lies inside a record batch. A cut is the
+    /// set of offsets to which a failover truncates the mirrored partitions. Without this wait, a failover would rarely
+    /// have to truncate inside a batch.
     private func waitForCutInsideBatch() {
-        // Stop the transfers to partition 0 of the ledger topic, which has the non-transactional batches. After a
-        // transfer in that partition, a failover would truncate at the end of the transfer's batch instead of inside a
-        // batch.
+        // Stop the bank transfers to partition 0 of the ledger topic. That partition has the non-transactional batches
+        // inside which a failover can truncate. If a transfer followed these batches, a failover would truncate at the
+        // end of the transfer's batch instead.
         application?.bank.accounts.removeAll { $0 == TopicPartition(BankApplication.ledger, 0) }
         let deadline = time.now + .seconds(8)
         while time.now < deadline, !time.isHalted {
@@ -271,8 +274,9 @@ package final class FailoverScenario {
         if move != .plannedSwitch, isChosen(oneIn: 2) { waitForCutInsideBatch() }
         timeline.add("the application moves by \(move)")
         if move == .isolation {
-            // In some runs, create a topic that the mirror never copies. Some transactions then have a part of their
-            // records in that topic, and at the later failback the topic exists in only one cluster.
+            // In some runs, create a topic just before the link fails, so that the mirror never copies the topic. Some
+            // transactions then write to both that topic and mirrored topics. At the later failback, the topic exists
+            // in only one cluster.
             if isChosen(oneIn: 2) { createLateLedger() }
             forEachLink { standby.cluster.network.cut(from: $0, to: $1) }
             advance(.milliseconds(time.randomInt(200...1_500)))

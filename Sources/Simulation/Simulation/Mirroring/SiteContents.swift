@@ -99,8 +99,8 @@ struct SiteContents {
         let isConsecutive = zip(numbers, numbers.dropFirst()).allSatisfy {
             $0 + 1 == $1 || $1.isMultiple(of: Application.generationDistance)
         }
-        // The first record may be one offset after the group's committed offset, because a failover may have appended
-        // an abort marker at the committed offset.
+        // The first unprocessed record may have the group's committed offset plus one, because a failover may have
+        // appended an abort marker at the committed offset itself.
         guard (0...1).contains((pending.first?.offset ?? queueEnd) - offset), isConsecutive else {
             throw MirrorViolation(
                 "unprocessedRecordsRemain",
@@ -109,7 +109,8 @@ struct SiteContents {
         }
     }
 
-    /// Checks that these contents have every record of `earlier`, unless compaction or a deletion has removed it.
+    /// Checks that this cluster still has every record that was read in `earlier`, unless compaction or a DeleteRecords
+    /// request has removed the record.
     func checkContains(_ earlier: SiteContents, _ invariant: String) throws(MirrorViolation) {
         for (name, records) in earlier.logs.sorted(by: { $0.key < $1.key }) {
             let present = Dictionary((logs[name] ?? []).map { ($0.offset, $0) }) { $1 }

@@ -4,11 +4,11 @@ internal import Model
 internal import RemoteLogMetadata
 internal import SimulatedIO
 
-/// The check that a new, empty cluster can recreate the topics of a lost cluster from its tiered storage bucket,
-/// whenever that cluster is lost (docs/design/tiered-storage.md).
+/// The check that a new, empty cluster can recreate the topics of a lost cluster from its tiered storage bucket. The
+/// check must pass regardless of the moment at which the original cluster is lost (docs/design/tiered-storage.md).
 ///
-/// The new cluster has its own virtual time and a copy of the bucket, so the original cluster is not affected. This
-/// type sends the requests that `martlet tiered-storage attach` sends.
+/// The new cluster has its own simulated clock and a copy of the bucket, so the original cluster is not affected. This
+/// type sends the same requests as `martlet tiered-storage attach`.
 final class BucketAttachment {
     /// The first leader epoch of the topics that are recreated from the bucket. It exceeds every epoch of the original
     /// cluster, even after a quorum recovery.
@@ -117,7 +117,8 @@ final class BucketAttachment {
             let attached = Workload(
                 on: cluster, topic: workload.topic, partitionCount: workload.partitionCount)
             let reader = attached.makeReader(isolation: .readCommitted)
-            // Retention deletes segments in any order, so the bucket may have gaps below the log start offset.
+            // Start to read at the first retained remote offset. Retention deletes segments in any order, so the bucket
+            // may have gaps below the original cluster's log start offset.
             var starts: [TopicPartition: StartPosition] = [:]
             for partition in workload.partitions {
                 let remote = invariants.remoteOffsets(of: partition)

@@ -17,9 +17,11 @@ final class ClusterChanges: SwarmPart {
     /// run does not change topics.
     private let volatileTopic: Workload?
 
+    /// Creates the simulated operator.
+    ///
     /// - Parameters:
-    ///   - guarded: The topic whose `min.insync.replicas` changes.
-    ///   - partitions: The partitions that may move.
+    ///   - guarded: The topic whose `min.insync.replicas` the operator changes.
+    ///   - partitions: The partitions whose replicas and leaders the operator may move.
     init(
         on cluster: SimulatedCluster, _ selection: SwarmSelection, guarded: Workload,
         partitions: [TopicPartition]
@@ -66,8 +68,8 @@ final class ClusterChanges: SwarmPart {
         for partition in partitions { admin.move(partition, of: broker.id, to: target) }
     }
 
-    /// Moves a partition's leadership without a failure, and delays the metadata of the other brokers. Those brokers
-    /// then send their transaction markers to the previous leader.
+    /// Moves a partition's leadership without a broker failure. The method delays the metadata updates of all brokers
+    /// except the old and the new leader. The delayed brokers then send their transaction markers to the old leader.
     func inject(_ fault: Fault) -> Bool {
         guard fault == .leaderMove, admin.isIdle else { return false }
         let partition = cluster.pick(partitions)

@@ -13,11 +13,12 @@ enum Fault: String, CaseIterable, Sendable {
     case electionStorm
     /// The metadata loop of a node is busy for up to three seconds, while the node's other loops run.
     case metadataLoopStall
-    /// A follower or a request fails while the follower joins the ISR.
+    /// The AlterPartition request that adds a follower to the ISR is delayed, or its response is lost. The joining
+    /// follower may also fail.
     case isrExpansionFailure
     /// Leadership moves without a failure, while the metadata of another broker is delayed.
     case leaderMove
-    /// The metadata of a follower is delayed while the follower joins the ISR.
+    /// A follower receives metadata updates late while it joins the ISR.
     case laggingMetadata
     /// A stale replica is elected while all other brokers are down. The former leader may have lost its disk.
     case uncleanElection

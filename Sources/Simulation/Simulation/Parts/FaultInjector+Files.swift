@@ -37,9 +37,9 @@ extension FaultInjector {
         return true
     }
 
-    /// Empties the logs' manifest files on all serving brokers. A script that removes all `*.deleted` files has the
-    /// same effect, because the name of a manifest file has that suffix. No replica can then learn its log start offset
-    /// from a replica with an intact manifest.
+    /// Empties the logs' manifest files on all serving brokers. An operator's script that removes all `*.deleted` files
+    /// would have the same effect, because the name of a manifest file ends in `.deleted`. All replicas lose their
+    /// manifests, so no replica can learn its log start offset from another replica's intact manifest.
     private func emptyAllManifests() -> Bool {
         for node in cluster.brokers where node.isServing {
             restart(node) { for path in manifestPaths(on: node) { shorten(path, to: 0, on: node) } }

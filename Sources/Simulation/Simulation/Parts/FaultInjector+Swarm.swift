@@ -89,8 +89,8 @@ extension FaultInjector: SwarmPart {
         return true
     }
 
-    /// Stops all brokers in a random order, and starts them in another random order. The first broker that returns may
-    /// be eligible to lead, although it has missed changes that the brokers which stopped later have acknowledged.
+    /// Stops all brokers in a random order, and starts them in another random order. The first broker that restarts may
+    /// be eligible to lead, although it lacks changes that other brokers acknowledged after it had stopped.
     private func beginRollingOutage() -> Bool {
         guard !isBrokerAbsent else { return false }
         cluster.timeline.add("all brokers stop one after another")

@@ -3,13 +3,14 @@ internal import Model
 internal import Ports
 internal import SimulatedIO
 
-/// The fault injector. It chooses faults from the seed and stays within the limits in which Martlet guarantees no data
-/// loss.
+/// The fault injector. It chooses faults from the seed, and stays within the limits in which Martlet guarantees that no
+/// data is lost.
 ///
 /// The limits are:
-/// - At most one node's disk is replaced. That is fewer than `min.insync.replicas` (2) and a minority of the voters.
-/// - A voter's disk is replaced only if the voters are stored in the log with their directory ids. Without those ids,
-///   the quorum cannot detect that a voter has lost its votes.
+/// - The disk of at most one node is replaced. One node is fewer than `min.insync.replicas` (2), and is a minority of
+///   the voters.
+/// - A voter's disk is replaced only if the metadata log stores the voter set with directory IDs (KIP-853). Without
+///   those IDs, the quorum cannot detect that a voter has lost its votes.
 /// - A disk that ignores fsync never loses power afterwards, because no guarantee could hold on such a disk.
 /// - Bits of segments flip on at most one disk, only if no disk was replaced, and only in data that all other replicas
 ///   have.
@@ -84,7 +85,7 @@ final class FaultInjector {
     /// the injected faults.
     func coordinate(with voters: VoterChangeWorkload?) {
         guard let voters else { return }
-        // Expect up to two fewer voters, because the workload may remove one voter and a delayed request may remove a
+        // Lower the checker's voter count by two. The workload may remove one voter, and a delayed request may remove a
         // second voter.
         cluster.checker.setVoterCount(cluster.plan.controllers.count - 2)
         mayReplaceVoterDisk = { voters.areAllControllersVoters }
@@ -254,7 +255,7 @@ final class FaultInjector {
             // that end, the checker would treat the batch as newly committed.
             let end = cluster.checker.committedEnd(of: topicPartition)
             // Also avoid the segment that contains the end of the committed records. The checker stops parsing a
-            // segment at a wrong base offset, so all later batches of that segment must already be committed.
+            // segment at a wrong base offset, so it would miss the batches that are later committed in that segment.
             let lastPath = node.paths(of: topicPartition, endingIn: ".log").last { path in
                 let name = path.split(separator: "/").last.flatMap { SegmentFileName(String($0)) }
                 return name?.offset ?? .zero <= end
@@ -384,9 +385,9 @@ final class FaultInjector {
 
     // MARK: Healing
 
-    /// Starts a node after `delay`, unless the fault injection has ended or is suspended by then. In that case `end`
-    /// has already started the node. A scripted fault sequence may have stopped the node again since then, and relies
-    /// on the node staying down.
+    /// Starts a node after `delay`, unless the fault injection has ended or is suspended by then. In that case the
+    /// method `end` has already started the node. A second start would be wrong, because a scripted fault sequence may
+    /// have stopped the node again and may rely on the node staying down.
     func start(_ node: SimulatedNode, after delay: Duration) {
         cluster.time.schedule(after: delay) { [weak self] in
             if self?.isOver == false { node.start() }

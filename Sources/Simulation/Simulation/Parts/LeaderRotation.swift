@@ -3,10 +3,11 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// The check that a `read_committed` consumer receives the same data whichever replica is the leader. Each replica
-/// leads in turn, and a new consumer reads every topic from that leader. The cluster must be healthy and idle.
+/// The check that a `read_committed` consumer receives the same data regardless of which replica is the leader. Each
+/// replica becomes the leader in turn, and a new consumer then reads every topic. The cluster must be healthy and idle.
 struct LeaderRotation {
-    /// The records that determine a consumer's state: all records, or the latest value of each key of a compacted log.
+    /// The records that a consumer has read from one leader. For a compacted log, the list has only the latest record
+    /// of each key.
     private struct View {
         let leader: BrokerID
         let records: [(offset: Offset, text: String)]

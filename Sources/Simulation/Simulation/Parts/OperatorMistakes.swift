@@ -6,8 +6,9 @@ internal import SimulatedIO
 /// is cloned, or a second broker starts with the ID of a running broker (docs/design/replication.md and decision 0138).
 /// The cluster must have dedicated controllers.
 ///
-/// Only one broker is restored at a time, and `min.insync.replicas` is 2, so an intact copy of every acknowledged
-/// record always exists. The intact brokers return before `election.log.comparison.timeout.ms` has passed.
+/// Only one broker is rolled back at a time, and `min.insync.replicas` is 2, so an intact copy of every acknowledged
+/// record always exists. Before an election, the controller waits up to `election.log.comparison.timeout.ms` to compare
+/// the replicas' logs. The brokers with intact disks restart within that time.
 final class OperatorMistakes: SwarmPart {
     /// How long the cluster may take to become fully replicated after all brokers have started. This is shorter than
     /// `election.log.comparison.timeout.ms`, so an election that waits needlessly is a violation.
@@ -42,8 +43,8 @@ final class OperatorMistakes: SwarmPart {
         let snapshot = takeSnapshot(of: restored)
         cluster.wait(200...1_500)
         if cluster.isChosen(oneIn: 3) {
-            // Restart a random broker, so that the leader epochs change after the disk snapshot. If that broker is
-            // `restored`, the broker epoch in the disk snapshot becomes outdated too.
+            // Restart a random broker, so that the leader epochs in the disk snapshot become outdated. If the restarted
+            // broker is the broker `restored`, the broker epoch in the snapshot becomes outdated too.
             restart(cluster.pick(brokers))
             awaitRecovery()
             cluster.wait(200...600)

@@ -12,8 +12,8 @@ internal import SimulatedIO
 /// delete a record until the operator confirms the recovery.
 final class QuorumRecoveries: SwarmPart {
     private let cluster: SimulatedCluster
-    /// The topics whose records the brokers must keep until the recovery is confirmed (`DeletionHold`). These topics
-    /// are neither compacted nor tiered.
+    /// The topics whose records the brokers must not delete until an operator has confirmed the quorum recovery
+    /// (`DeletionHold`). These topics are neither compacted nor tiered.
     private let watched: [Workload]
     private let voters: VoterChangeWorkload?
     private let admin: SimulatedAdmin
@@ -48,7 +48,8 @@ final class QuorumRecoveries: SwarmPart {
         return cluster.waitUntil("the recovery is confirmed") { admin.isIdle }
     }
 
-    /// Moves a replica to another broker while `survivor` is down, and then recovers the quorum from `survivor`.
+    /// Moves a replica to another broker while the controller `survivor` is down. Then recovers the quorum from
+    /// `survivor`, whose metadata lacks that reassignment.
     private func recoverOutdatedMetadata(from survivor: SimulatedNode) -> Bool {
         let partition = watched[0].partitions[0]
         let replicas = cluster.checker.inSync(partition)

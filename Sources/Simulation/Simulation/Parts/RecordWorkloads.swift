@@ -1,8 +1,8 @@
 internal import Model
 internal import SimulatedIO
 
-/// The producers and consumers of a randomized (swarm) simulation. They use one topic that retains all records, and one
-/// topic for each way of removing records.
+/// The producers and consumers of a randomized (swarm) simulation. They use one topic that retains all records. They
+/// also use a separate topic for each mechanism that removes records, such as compaction, retention and DeleteRecords.
 final class RecordWorkloads: SwarmPart {
     private static let retentionBytes = 2_048
     static let withoutSyncs = ("flush.before.ack", "false")
@@ -94,8 +94,9 @@ final class RecordWorkloads: SwarmPart {
         }
     }
 
-    /// Sends a DeleteRecords request several times per second, so that some requests coincide with each fault. A
-    /// request that waits for a failed leader does not delay the requests to the next leader.
+    /// Sends a DeleteRecords request several times per second, so that some requests coincide with each fault. Several
+    /// requests can be pending at once, so a request that waits for a failed leader does not delay the requests to the
+    /// next leader.
     private func deleteRecordsRepeatedly(of workload: Workload, keeping kept: ClosedRange<Int>) {
         cluster.time.schedule(after: .milliseconds(cluster.randomInt(100...400))) { [weak self] in
             guard let self, !isStopped else { return }

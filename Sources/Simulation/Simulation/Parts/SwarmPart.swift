@@ -26,7 +26,8 @@ protocol SwarmPart: AnyObject {
     func stop()
     /// Returns true once all operations have ended. The run polls this method after `stop`.
     func isDone() -> Bool
-    /// Checks the results, while the cluster is healthy.
+    /// Checks the results of this part's workload. The simulation calls this method after the faults, when the cluster
+    /// is healthy again.
     func verify()
     /// Runs the final checks, which may delete topics or stop nodes.
     func finish()

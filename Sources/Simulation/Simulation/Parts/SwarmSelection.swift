@@ -13,9 +13,9 @@ struct SwarmSelection: Equatable, Sendable {
         var optionalFeatures: [Feature] = []
         var faults: [Fault] = []
         var optionalFaults: [Fault] = []
-        /// The optional faults that exclude each other in this preset. A seed chooses at most one of these faults, so
-        /// that the preset's regression seeds still reproduce the runs that originally failed. The default simulation
-        /// can combine these faults.
+        /// Optional faults of which a seed chooses at most one in this preset. The limit exists only so that the
+        /// preset's regression seeds still reproduce the runs that originally failed. The default simulation can
+        /// combine these faults.
         var alternativeFaults: Set<Fault> = []
 
         static let all = Preset(optionalFeatures: Feature.allCases, optionalFaults: Fault.allCases)
@@ -85,10 +85,10 @@ struct SwarmSelection: Equatable, Sendable {
         [.journal: 9, .mirrorSource: 2, .mirrorDestination: 3][feature] ?? 4
     }
 
-    /// Returns `n` if a seed selects the fault with a probability of 1 in `n`.
+    /// Returns the inverse of the probability that a seed selects the fault. For example, 5 means one seed in five.
     private static func rarity(of fault: Fault) -> UInt64 {
-        // These two faults are frequent, because a bug with an absent replica appears only if the seed also selects
-        // several specific features.
+        // Select these two faults often. Some bugs need a replica that stays down and also several specific features,
+        // and few seeds would otherwise select that combination.
         if fault == .longAbsence || fault == .rollingOutage { return 2 }
         if fault == .uncleanElection || fault == .laggingMetadata { return 3 }
         if fault == .slowBroker { return 30 }

@@ -57,7 +57,8 @@ extension TieredCluster {
         for partition in partitions {
             guard let key = cluster.checker.key(of: partition), let leader = inSync(partition).last
             else { continue }
-            // Skip the segments that are still in the leader's local log, because the leader uploads them again.
+            // Do not add the segments whose records are still in the leader's local log to the repaired metadata,
+            // because the leader uploads these records again.
             let localStart = localStart(of: partition, on: leader)
             let changes = stored.filter { listed, metadata in
                 listed.name.topicID == key.topicID.uuid && listed.name.partition == key.partition
@@ -90,7 +91,8 @@ extension TieredCluster {
         }
     }
 
-    /// Returns the segments that have a manifest. This method reads a copy of the bucket, so it takes no virtual time.
+    /// Returns the remote segments whose manifest object is in the bucket. This method reads a copy of the bucket on a
+    /// separate simulated clock, so the cluster's simulated time does not advance.
     private func readBucket() -> [StoredSegment] {
         final class Results: @unchecked Sendable {
             // SAFETY: The whole simulation runs on a single thread.

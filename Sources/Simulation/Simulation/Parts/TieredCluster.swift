@@ -52,7 +52,8 @@ final class TieredCluster {
         self.init(on: SimulatedCluster(seed: seed, plan))
     }
 
-    /// Adds a bucket to a cluster that has `brokerSettings` and has not started yet.
+    /// Adds a tiered storage bucket to a cluster. The cluster must be configured with `brokerSettings`, and must not
+    /// have started yet.
     init(on cluster: SimulatedCluster) {
         self.cluster = cluster
         store = SimulatedObjectStore(time: cluster.time, seed: cluster.seed)

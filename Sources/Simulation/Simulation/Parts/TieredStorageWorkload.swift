@@ -92,7 +92,8 @@ final class TieredStorageWorkload: SwarmPart {
         events.admin.deleteRecords(of: partition, upTo: start, on: leader.node)
     }
 
-    /// Elects a stale replica of a topic without transactions. The cluster must be healthy.
+    /// Performs an unclean election of a stale replica in one of the non-transactional topics. The cluster must be
+    /// healthy.
     func electUncleanly() {
         let workload = cluster.pick([orders, orders, events])
         readers.removeValue(forKey: workload.topic)?.close()

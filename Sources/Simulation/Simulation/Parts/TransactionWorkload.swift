@@ -15,8 +15,8 @@ final class TransactionWorkload: SwarmPart {
 
     private let cluster: SimulatedCluster
     private let workload: Workload
-    /// The number of transactional producers. A run without other features costs less CPU time, so it uses more
-    /// producers.
+    /// The number of transactional producers. A run that tests only transactions uses more producers, because such a
+    /// run otherwise needs less CPU time.
     private let producerCount: Int
     private var producers: [SimulatedTransactionalProducer] = []
     private var reader: SimulatedConsumer?

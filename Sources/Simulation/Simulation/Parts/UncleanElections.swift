@@ -1,11 +1,12 @@
 internal import Model
 internal import SimulatedIO
 
-/// The unclean election scenario of a randomized (swarm) simulation. It elects a stale follower while that follower
-/// catches up or rebuilds its log (decision 0350). The replication invariants check that the follower still has its
-/// records. This scenario checks that the other replicas keep the records that the follower lacks.
+/// The unclean election scenario of a randomized (swarm) simulation. The scenario elects a stale follower while that
+/// follower is still catching up, or is rebuilding its log after it has missed a compaction (decision 0350). The
+/// replication invariants check that the elected follower keeps its own records. This scenario checks that the other
+/// replicas keep the records that the elected follower lacks.
 ///
-/// The topic is not among the run's `workloads`, because the election loses acknowledged records.
+/// The scenario's topic is not among the run's `workloads`, because the election loses acknowledged records.
 final class UncleanElections: SwarmPart {
     private static let throttle = "replica.alter.log.dirs.io.max.bytes.per.second"
     private static let retentionBytes = 2_048
@@ -72,8 +73,8 @@ final class UncleanElections: SwarmPart {
             checker.inSync(partition).contains(other.id)
         }
         write { cluster.wait(500...1_500) }
-        // Check only the workload's numbered values. A rebuild may legitimately remove other values, whose tombstones
-        // have expired.
+        // Check only the records with numbered values, which the workload's producer has written. The other records may
+        // have been deleted by tombstones that have expired, so the rebuild of a follower's log may remove them.
         checker.checkStillStored(
             survivors.filter { ProduceConsumeHistory.Value($0.value) != nil }, of: partition,
             on: followers.map(\.id))
@@ -137,8 +138,8 @@ final class UncleanElections: SwarmPart {
         return ([partition] + mirrored).map { elect(stale, in: $0) }.contains(true)
     }
 
-    /// Elects `stale` as the partition's leader in an unclean election. Returns false if the partition needs no unclean
-    /// election, or if `stale` is not one of its replicas.
+    /// Elects `stale` as the partition's leader in an unclean election. Returns false if the partition's ISR is not
+    /// empty, or if `stale` is not a replica of the partition.
     private func elect(_ stale: SimulatedNode, in partition: TopicPartition) -> Bool {
         guard checker.inSync(partition).isEmpty, checker.replicas(of: partition).contains(stale.id)
         else { return false }

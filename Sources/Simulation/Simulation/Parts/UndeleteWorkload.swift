@@ -39,7 +39,7 @@ final class UndeleteWorkload: SwarmPart {
         if case .undeleting = stage { usedFeatures = [.undelete] }
     }
 
-    /// Starts the next operation, unless the previous operation is still pending.
+    /// Moves the workload to its next `Stage`, unless the operation of the current stage is still pending.
     private func advance() {
         guard archive.admin.isIdle else { return }
         let partition = archive.partitions[0]

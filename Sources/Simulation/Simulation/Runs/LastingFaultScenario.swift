@@ -12,7 +12,7 @@ public final class LastingFaultScenario {
         case killedNodes, pausedNodes, isolatedNodes, blockedReplication, separatedFollowers
     }
 
-    /// The time within which a fault starts to affect the clients.
+    /// The maximum time from the start of a fault until the fault affects the clients.
     private static let onset = Duration.seconds(8)
     private static let duration = HealthOracle.outageMax + onset
 
@@ -24,7 +24,8 @@ public final class LastingFaultScenario {
     public init(seed: UInt64, recordsTimeline: Bool = true) {
         let count = UInt64(Fault.allCases.count)
         fault = Fault.allCases[Int(seed % count)]
-        // Only dedicated controllers can elect a leader while all brokers but one are down.
+        // An unclean election needs dedicated controllers, because it occurs while all brokers but one are down.
+        // Combined nodes would have no quorum then.
         let isSeparate = fault == .uncleanElection || seed / count % 3 == 2
         var plan: ClusterSpec = isSeparate ? .separate(controllers: 3, brokers: 3) : .combined(3)
         plan.hasDynamicQuorum = true
@@ -117,8 +118,8 @@ public final class LastingFaultScenario {
         stale.kill()
         cluster.time.advance(Self.onset)
         guard workload.stop() else { return }
-        // Wait for a checkpoint of the high watermark, because the brokers report lost records as committed only below
-        // the checkpointed value.
+        // Wait until the brokers have checkpointed the high watermark. A broker reports the loss of committed records
+        // only if these records are below its checkpointed high watermark.
         cluster.time.advance(Self.onset)
         for broker in brokers { broker.kill() }
         cluster.time.advance(.seconds(3))

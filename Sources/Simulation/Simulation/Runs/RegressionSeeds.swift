@@ -1,7 +1,7 @@
-/// Seeds that failed in the past, each with the bug that it found. `make test-all` reruns them.
+/// Seeds that failed in the past, each with the bug that it found. `make test-all` reruns these seeds.
 ///
-/// Changing how the simulator generates random numbers changes the histories of these seeds. For that reason, a bug
-/// that can be reproduced in a single state machine also has a unit test there.
+/// If the simulator's use of random numbers changes, a seed produces a different run and may no longer reach its bug.
+/// For that reason, a bug that can be reproduced in a single state machine also has a unit test for that state machine.
 public enum RegressionSeeds {
     /// The regression seeds, each with the simulation configuration that failed and the bug that it found.
     public static let found: [(config: SimulationConfig, bug: String)] =

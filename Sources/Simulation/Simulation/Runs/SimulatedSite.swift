@@ -5,8 +5,8 @@ internal import SimulatedIO
 /// One of the two clusters in a cluster mirror simulation, with its own randomly selected faults and replica moves. The
 /// folder `Mirroring` provides the workload and the checks.
 package final class SimulatedSite {
-    /// The features and faults from which each cluster chooses. These faults lose no acknowledged record, and need no
-    /// `Workload`.
+    /// The features and faults from which each of the two clusters chooses. The list has only faults that lose no
+    /// acknowledged record and that can be injected without a `Workload` object.
     private static let preset = SwarmSelection.Preset(
         optionalFeatures: [.reassignment, .directoryMoves, .minISROne, .journal],
         optionalFaults: [
@@ -25,8 +25,11 @@ package final class SimulatedSite {
     private let injector: FaultInjector
     private let moves: AdminWorkload
 
+    /// Creates one of the two clusters (sites) of a cluster mirror simulation.
+    ///
     /// - Parameters:
-    ///   - partitions: The partitions whose replicas move and fail. They must exist before the first fault.
+    ///   - partitions: The partitions whose replicas are moved and receive faults. These partitions must exist before
+    ///     the first fault.
     ///   - neighbor: The first site, if this is the second site.
     package init(
         seed: UInt64, partitions: [TopicPartition], isTiered: Bool = false,

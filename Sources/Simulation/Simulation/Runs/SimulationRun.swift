@@ -53,6 +53,6 @@ public enum SimulationKind: String, Sendable {
     case balancer = "--balancer"
     /// The simulation of scripted sequences of faults.
     case targeted = "--targeted"
-    /// The simulation of the known faults of tiered storage.
+    /// The simulation of scripted fault sequences that reproduce the conditions of known tiered storage bugs.
     case tieredTargeted = "--tiered-targeted"
 }

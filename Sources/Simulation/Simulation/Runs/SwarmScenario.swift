@@ -133,8 +133,8 @@ final class SwarmScenario {
         return isRunning
     }
 
-    /// Injects a random fault, and prefers the faults that the run has not tried yet. A run has few steps, so
-    /// independent choices would omit about a third of its faults.
+    /// Injects a random fault, and prefers the faults that the run has not tried yet. A run has few steps. Without that
+    /// preference, a run would never inject about a third of the faults that its seed has selected.
     private func injectRandomFault(among faults: [Fault]) {
         let untried = faults.filter { !triedFaults.contains($0) }
         let fault = cluster.pick(untried.isEmpty || cluster.isChosen(oneIn: 4) ? faults : untried)
@@ -185,7 +185,8 @@ final class SwarmScenario {
         guard healAndWait() else { return false }
         for part in parts { part.stop() }
         let isDone = cluster.waitUntil("the clients have finished") {
-            // A delayed operation may still stop a node.
+            // Start the nodes again in each poll, because an operation that was scheduled earlier may still stop a
+            // node.
             for node in cluster.nodes { node.start() }
             return parts.allSatisfy { $0.isDone() }
         }
@@ -213,7 +214,8 @@ final class SwarmScenario {
 }
 
 extension ClusterSpec {
-    /// Creates the smallest cluster that has the selected features and tolerates the selected faults.
+    /// Creates the specification of the smallest cluster that supports the selected features and tolerates the selected
+    /// faults.
     init(for selection: SwarmSelection, seed: UInt64) {
         var random = PRNG(seed: ~seed)
         let recoversQuorum =
@@ -221,8 +223,8 @@ extension ClusterSpec {
         let changesVoters = recoversQuorum || selection.has(.voterChanges)
         let brokerCount =
             selection.has(.reassignment) || selection.has(.outdatedQuorumRecovery) ? 4 : 3
-        // These scripted fault sequences stop all brokers or restore a broker's disk, so the brokers must not also be
-        // voters.
+        // Use dedicated controllers if the run has a scripted fault sequence that stops all brokers or rolls back a
+        // broker's disk. The brokers must not be voters during such a sequence.
         let isScripted = selection.faults.contains {
             $0.timing == .episode && $0 != .slowBroker
         }

@@ -27,11 +27,12 @@ extension TargetedTieringScenario {
     }
 
     /// Disables tiered storage and enables it again, while appends to `__remote_log_metadata` are being retried and one
-    /// replica is down. The replicas must keep the local records of the segments that the leader deletes
+    /// replica is down. The replicas must keep their local copies of the remote segments that the leader deletes
     /// (docs/design/tiered-storage.md).
     ///
-    /// The first round delays the record that announces the deletion of the segments, and the other rounds delay the
-    /// deletion itself. In the last round, the replica is paused instead of killed.
+    /// The method runs three rounds. The first round delays the metadata record in which the leader announces the
+    /// deletion. The other two rounds delay the deletion itself. The replica that is down is killed in the first two
+    /// rounds, and is paused in the third round.
     func enableDuringDeletion() {
         let (replicas, outsider) = moveReplicasOffOneBroker()
         let (admin, metadataTopic) = (workload.admin, Identifier.remoteLogMetadataTopic)

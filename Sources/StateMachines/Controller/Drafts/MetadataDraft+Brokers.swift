@@ -129,8 +129,8 @@ extension MetadataDraft {
 }
 
 extension BrokerRegistration {
-    /// Returns true if this broker's registration lacks the log directory that holds its replica of `partition`. An
-    /// offline directory does not count as missing, because the directory may return with its data
+    /// Returns true if the broker's replica of `partition` is assigned to a log directory that the broker has not
+    /// registered. An offline directory does not count as missing, because the directory may return with its data
     /// (docs/design/storage.md).
     func lacksDirectory(of partition: PartitionImage) -> Bool {
         guard let directory = partition.directory(on: id) else { return false }

@@ -5,8 +5,9 @@ internal import Model
 /// The methods that append the config records which store the state of deleted topics (`DeletedTopic`) and of cluster
 /// mirrors (`ClusterMirror`).
 extension MetadataDraft {
-    /// Sets one config in the state of a deleted topic or a cluster mirror, or removes the config if `value` is nil.
-    /// Appends no record if the config already has that value.
+    /// The metadata stores the state of a deleted topic or a cluster mirror as configs. This method sets the config
+    /// `key` of that state, or removes the config if `value` is nil. The method appends no metadata record if the
+    /// config already has that value.
     mutating func setState(_ key: String, to value: String?, in resource: ConfigResource) {
         guard image.config(key, of: resource) != value else { return }
         append(.config(ConfigRecord(resource.kind, resource.name, key, value)))
@@ -44,16 +45,17 @@ extension MetadataDraft {
         if image.topic(id) == nil { removeState(ConfigResource(mirroredTopic: id)) }
     }
 
-    /// Removes a topic from its cluster mirror before the topic is deleted. If the topic can be undeleted and has not
-    /// failed over, this method keeps the topic's mirror state, including its failover offsets (the cut).
+    /// Removes a topic from its cluster mirror before the topic is deleted. If the topic can be undeleted later and has
+    /// not failed over, this method keeps the topic's mirror state. That state includes the offsets to which a failover
+    /// would truncate the topic (the cut).
     mutating func retainMirrorState(ofDeletedTopic id: TopicID) {
         let resource = ConfigResource(mirroredTopic: id)
         guard var state = image.mirroredTopic(id)?.state, state.phase != .stopped,
             image.deletedTopic(id) != nil
         else { return removeState(resource) }
-        // The deleted topic is not part of the failover offsets (cuts) that the mirror computes from now on. Store the
-        // time of the current cut in the topic's own state. A planned switchover of the mirror also continues without
-        // the topic.
+        // A cut is the set of offsets to which a failover truncates the mirrored topics. The mirror's future cuts omit
+        // the deleted topic, so store the time of the current cut in the topic's own state. If a planned switchover of
+        // the mirror is in progress, the switchover also continues without the topic.
         if state.isInCut {
             state.cutTimeMs = image.cutTime(ofMirror: state.mirrorName)?.rawValue ?? -1
             state.isInCut = false
@@ -63,8 +65,8 @@ extension MetadataDraft {
         setState(ClusterMirror.Key.mirrorName, to: nil, in: resource)
     }
 
-    /// Adds an undeleted topic to its cluster mirror again, and returns true. Returns false if the topic was not
-    /// mirrored, if the topic has another name now, or if the mirror no longer exists.
+    /// Adds an undeleted topic to its former cluster mirror again, and returns true. Returns false if the topic was not
+    /// mirrored, if the topic is restored under a different name, or if the mirror no longer exists.
     mutating func restoreMirrorState(of topic: DeletedTopic, named name: Identifier) -> Bool {
         let resource = ConfigResource(mirroredTopic: topic.id)
         guard name == topic.name, let state = image.mirroredTopic(topic.id)?.state,

@@ -90,7 +90,7 @@ struct PartitionChangeBuilder {
         lastKnown = lastKnown.filter(all.contains)
     }
 
-    /// Removes `brokers` from the ISR, and prevents their election in this change.
+    /// Removes `brokers` from the ISR, and prevents this partition change from electing any of these brokers as leader.
     mutating func exclude(_ brokers: [BrokerID]) {
         isr.removeAll(where: brokers.contains)
         acceptable.removeAll(where: brokers.contains)

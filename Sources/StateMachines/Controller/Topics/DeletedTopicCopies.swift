@@ -54,8 +54,8 @@ struct DeletedTopicCopies {
     /// The replicas with which a partition is restored.
     struct Election {
         let leader: BrokerID
-        /// The replicas whose logs end at the same point as the leader's log, and that have applied every DeleteRecords
-        /// request.
+        /// The ISR of the restored partition. A replica is in this ISR if its log ends at the same point as the
+        /// leader's log, and if the replica has applied every DeleteRecords request.
         let isr: [BrokerID]
         let leaderCopy: Copy
     }
@@ -88,9 +88,10 @@ struct DeletedTopicCopies {
             (copy.startOffset, identical.count == replicas.count ? 0 : copy.highWatermark)
         }
         let leader = identical.max(by: { rank($0.copy) < rank($1.copy) }) ?? longest
-        // Exclude from the ISR a replica that has missed a DeleteRecords request, because that replica could later
+        // Exclude a replica from the ISR if it has missed a DeleteRecords request, because that replica could later
         // become leader and serve deleted records. A replica that was in sync when the topic was deleted has applied
-        // every acknowledged request. Its log start offset can therefore differ only because of retention.
+        // every acknowledged DeleteRecords request. If the log start offset of such a replica differs from the leader's
+        // log start offset, the only possible cause is retention, so the replica stays in the ISR.
         let isr = identical.filter {
             complete.contains($0.broker) || $0.copy.startOffset == leader.copy.startOffset
         }

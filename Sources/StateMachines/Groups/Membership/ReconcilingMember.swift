@@ -19,10 +19,10 @@ enum MemberReconciliationState: Int8, Sendable {
         }
     }
 
-    /// Decodes a member's reconciliation state from its code in a consumer group record.
+    /// Decodes a member's reconciliation state from the numeric state code in a consumer group record.
     ///
-    /// A member has partitions pending revocation only in the `unrevoked` state, so these partitions decide the state
-    /// even if the code is unknown.
+    /// If the member has partitions pending revocation (`isRevoking`), the result is `unrevoked` even if the code is
+    /// unknown, because no other state has such partitions.
     init(consumerRecordCode code: Int8, isRevoking: Bool) {
         if isRevoking {
             self = .unrevoked

@@ -121,8 +121,9 @@ extension ClusterHealthData {
         }
         switch broker.reachability {
         case .reachable, .notProbed:
-            // Use the broker's own report about its advertised address. A node's metrics and its built-in console do
-            // not connect through that address, so they cannot detect the failure themselves.
+            // Rely on the broker to report that its advertised address is unreachable. The health checks that run
+            // inside a node (for its metrics or its built-in console) do not connect through the advertised address, so
+            // these checks cannot detect the failure themselves.
             guard case .observed(let node)? = nodes[broker.id],
                 let reason = node.advertisedAddressFailure
             else { return nil }
@@ -218,9 +219,9 @@ extension ClusterHealthData {
         }
     }
 
-    /// Reports the nodes with a stalled disk or event loop that `brokerProblemFindings` does not cover. These nodes are
-    /// the dedicated controllers, and a broker that checks its own health for its metrics but cannot read its metadata
-    /// because of the stall.
+    /// Reports the nodes that have a stalled disk or event loop and that are not in the list of brokers, so that
+    /// `brokerProblemFindings` does not cover them. Such a node is either a dedicated controller, or a broker that runs
+    /// the health checks for its own metrics and cannot read its metadata because of the stall.
     var stallFindings: [HealthFinding] {
         observedNodes.compactMap { node in
             guard let stall = node.stall, broker(node.id) == nil else { return nil }
@@ -245,7 +246,7 @@ extension ClusterHealthData {
     private static let futureTimestampMax = Duration.minutes(1)
 
     /// Reports the clocks that differ from the clock of the machine that runs the health checks. These findings have
-    /// only the severity `note`, because that machine's clock may be the wrong clock.
+    /// only the severity `note`, because the error may be in the clock of that machine.
     var clockFindings: [HealthFinding] {
         var findings: [HealthFinding] = []
         if let quorum = quorum.described, let time = quorum.leaderTime,
@@ -317,8 +318,8 @@ extension NodeHealthData {
 
 extension NodeHealthData.Certificate {
     private static let warningPeriodMax = Duration.hours(24 * 14)
-    /// The divisor that limits the expiry warning of a short-lived certificate to the last eighth of its validity
-    /// period. The tools that issue such certificates normally renew them before that time.
+    /// The expiry warning for a short-lived certificate starts only in the last eighth of the certificate's validity
+    /// period. The tools that issue such certificates normally renew them before the last eighth begins.
     private static let warningPeriodDivisor = 8
 
     /// How long before its expiry a health check starts to warn about this certificate.

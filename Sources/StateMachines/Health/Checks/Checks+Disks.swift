@@ -14,8 +14,9 @@ extension ClusterHealthData {
         }
     }
 
-    /// Downgrades a finding about low disk space or inodes to a warning if clients are not affected. The operator then
-    /// has time to add space, so the warning omits the remedies that discard data. Returns any other finding unchanged.
+    /// If `finding` reports low disk space or inodes but clients are not affected, returns the finding with the
+    /// severity `warning`. That warning omits the remedies that discard data, because the operator has time to add
+    /// space. Returns any other finding unchanged.
     private func adjustedToClients(_ finding: HealthFinding, of id: BrokerID) -> HealthFinding {
         guard finding.isOf(.diskSpace, .diskInodes),
             finding.severity != .error || hasFailedOver(from: id)
@@ -145,9 +146,9 @@ extension DirectoryHealthData {
     private static let lowShare = 0.10
     /// The minimum free bytes and inodes that a broker needs to accept appends and to roll a segment.
     private static let freeMin: (bytes: Int64, inodes: Int64) = (1 << 20, 8)
-    /// The free space above which a disk is not reported as nearly full, provided that the node's logs are smaller than
-    /// the free space. Such a disk is mostly used by other files, as on a laptop, so a shorter retention would not
-    /// help.
+    /// A disk with at least this many free bytes is not reported as nearly full, provided that the node's partition
+    /// logs are smaller than the free space. On such a disk, files other than partition logs use most of the space, as
+    /// on a laptop. A shorter retention would therefore not help.
     private static let sufficientFreeBytes: Int64 = 10 << 30
 
     /// True if the disk check needs the total size of the node's logs to decide whether to report low free space. That

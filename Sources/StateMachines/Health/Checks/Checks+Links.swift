@@ -50,7 +50,8 @@ extension ClusterHealthData {
 
     // MARK: Voters
 
-    /// The failed connections between voters. The list omits the voters that are already known to be inactive.
+    /// The failed connections between voters. The list omits the connections from or to a voter that is already known
+    /// to be inactive.
     var voterLinks: [BrokenLink] {
         let inactive = inactiveVoters
         return brokenLinks(to: .controller).filter {
@@ -61,8 +62,9 @@ extension ClusterHealthData {
     /// The voters that the quorum cannot rely on in an election, because they are inactive or have a broken connection
     /// to another voter. All remaining voters can connect to each other.
     ///
-    /// A candidate must connect to a majority, and that majority must then connect to the elected leader. A connection
-    /// that is broken in either direction therefore excludes one of its two voters.
+    /// An election needs connections in both directions: a candidate must connect to a majority, and that majority must
+    /// then connect to the elected leader. If the connection between two voters is broken in either direction, the
+    /// result therefore contains one of the two voters.
     var unreliableVoters: Set<BrokerID> {
         var excluded = inactiveVoters
         var pairs = voterLinks.map { [$0.source, $0.target.id] }

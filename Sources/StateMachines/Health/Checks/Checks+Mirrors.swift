@@ -58,8 +58,9 @@ extension MirrorHealthData {
         ).about(partitions: failed.flatMap(\.partitions))
     }
 
-    /// Reports the topics that have failed over although their logs had not reached the mirror's cut, which is the
-    /// transactionally consistent set of failover offsets.
+    /// Reports the topics that have failed over with missing records, because their logs had not reached the failover
+    /// offsets. The failover offsets (the cut) are a transactionally consistent set of offsets at which a failover ends
+    /// the mirrored logs.
     private func incompleteFailoverFinding(_ progress: Progress) -> HealthFinding? {
         let incomplete = progress.topics.filter { $0.phase == .stopped && $0.failure != nil }
         guard !incomplete.isEmpty else { return nil }
@@ -84,9 +85,9 @@ extension MirrorHealthData {
             partitions: progress.topics.filter { names.contains($0.name) }.flatMap(\.partitions))
     }
 
-    /// Reports an unfinished failover, or any other problem that the mirror's coordinator has listed. The other
-    /// problems are omitted while the source cluster is unreachable, because `sourceFinding` already reports their
-    /// cause.
+    /// Reports an unfinished failover. If no failover is in progress, reports the problems that the mirror's
+    /// coordinator has listed. These problems are omitted while the source cluster is unreachable, because
+    /// `sourceFinding` already reports the unreachable source, which is their cause.
     private func stallFinding(_ progress: Progress) -> HealthFinding? {
         let stopping = topics(in: .stopping)
         guard stopping.isEmpty else {

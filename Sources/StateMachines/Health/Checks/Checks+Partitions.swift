@@ -10,8 +10,8 @@ extension ClusterHealthData {
             /// An eligible leader replica is running. The controller delays the election until it has compared that
             /// replica's log with the logs of the other candidates, which are still unavailable (decision 0138).
             case logComparison
-            /// The election waits for unavailable brokers, but the partition also has a replica on another broker. An
-            /// unclean leader election could choose that replica.
+            /// The election waits for unavailable brokers, but the partition also has a replica on a broker for which
+            /// the election does not wait. An unclean leader election could choose that replica.
             case hasOtherReplica
             case hasNoOtherReplica
         }
@@ -106,8 +106,9 @@ extension ClusterHealthData {
 
     // MARK: Replicas
 
-    /// Reports each slow log directory or network link once, even if several leaders have observed it. The finding does
-    /// not blame the disk, because a broker that lacks CPU time also measures slow syncs.
+    /// Reports each slow log directory or network link once, even if several leaders have observed the slowness. For a
+    /// slow log directory, the finding does not name the disk as the cause, because syncs also appear slow on a broker
+    /// that lacks CPU time.
     var slowReplicaFindings: [HealthFinding] {
         var subjects: Set<String> = []
         return observedNodes.flatMap { node in

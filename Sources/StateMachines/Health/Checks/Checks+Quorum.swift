@@ -5,8 +5,8 @@ extension ClusterHealthData {
     /// The quorum, or nil if it has no working leader or could not be described.
     package var activeQuorum: QuorumHealthData? { quorum.isLost ? nil : quorum.described }
 
-    /// The voters that have not fetched recently, or whose broker accepts no connections. The second condition detects
-    /// a node that was just killed, whose last fetch is still recent.
+    /// The voters that have not fetched recently, and the voters whose broker accepts no connections. The connection
+    /// test detects a node that was just killed and whose last fetch is therefore still recent.
     package var absentVoters: [BrokerID] {
         guard let active = activeQuorum else { return [] }
         let silent = active.absentVoters
@@ -16,11 +16,12 @@ extension ClusterHealthData {
         }
     }
 
-    /// The voters that cannot help to commit a record: absent voters, voters that do not catch up, and a stalled
-    /// leader.
+    /// The voters that cannot help to commit a metadata record: absent voters, voters that stay behind the high
+    /// watermark, and a stalled quorum leader.
     ///
     /// The quorum's offsets do not show that the leader's disk is stalled, because the other voters can commit records
-    /// without the leader's sync. This property therefore uses the leader's own health data.
+    /// even if the leader has not synced them. This property therefore detects a stalled leader from the health data
+    /// that the leader reports about itself.
     package var inactiveVoters: Set<BrokerID> {
         guard let active = activeQuorum else { return [] }
         let isLeaderStalled =
@@ -30,8 +31,9 @@ extension ClusterHealthData {
             .union(isLeaderStalled ? [active.leader] : [])
     }
 
-    /// The voters that are not registered as brokers. Their health data needs a separate request. The list includes the
-    /// voters that do not fetch, because the health data of such a voter can show the reason.
+    /// The voters that are not registered as brokers. The health data of these voters must be requested separately. The
+    /// list includes the voters that have stopped fetching, because a voter's health data can show why the voter has
+    /// stopped.
     package var dedicatedControllers: [BrokerID] {
         (activeQuorum?.voters ?? []).map(\.id).filter { broker($0) == nil }
     }
@@ -109,8 +111,8 @@ extension ClusterHealthData {
         guard !certificateFindings.contains(where: { $0.severity == .error }) else {
             return [.restartWithRenewedCertificate]
         }
-        // Blame the network only if the target of a failed connection has responded to the health check. Otherwise the
-        // target may simply be down.
+        // Suggest a network fault only if the target of a failed connection has responded to the health check. A target
+        // that has not responded may simply be down.
         let responding = Set(observedNodes.map(\.id))
         let isSeparated = brokenLinks.contains { responding.contains($0.target.id) }
         let network: [Remedy] = isSeparated ? [.connectVoters] : []
@@ -122,8 +124,8 @@ extension ClusterHealthData {
         return (stalled.isEmpty ? [] : [.examineRunningNodes(stalled.sorted())]) + network
     }
 
-    /// Reports the voters of a working quorum that do not count towards its majority. Also reports a quorum with a
-    /// single voter or with an even number of voters.
+    /// For a quorum that has a working leader, reports the inactive voters, which cannot help to form a majority. Also
+    /// reports a quorum with a single voter or with an even number of voters.
     var voterFindings: [HealthFinding] {
         guard let active = activeQuorum else { return [] }
         let (count, replaced) = (active.voters.count, active.replacedVoters)

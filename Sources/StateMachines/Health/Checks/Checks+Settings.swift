@@ -1,7 +1,7 @@
 internal import Model
 
-/// The health checks for the settings that determine the number of replicas. A risk that the operator has accepted
-/// through these settings has only the severity `note`.
+/// The health checks for the settings that determine the number of replicas. If the operator has accepted a risk by
+/// choosing these settings, the finding about that risk has only the severity `note`.
 extension ClusterHealthData {
     var settingFindings: [HealthFinding] {
         excessiveSettingFindings + topicSettingFindings + rackFindings
@@ -31,8 +31,8 @@ extension ClusterHealthData {
         ]
     }
 
-    /// Reports broker configs that require more replicas than there are brokers. Fenced brokers count, because a
-    /// temporary outage does not justify a lower replication factor.
+    /// Reports broker configs that require more replicas than there are brokers. The number of brokers includes the
+    /// fenced brokers, because a temporary outage does not justify a lower replication factor.
     private var excessiveSettingFindings: [HealthFinding] {
         let count = brokers.count
         let hasOffsetsTopic = topics.contains { $0.name == "__consumer_offsets" }
@@ -41,8 +41,9 @@ extension ClusterHealthData {
             guard let value = excessive.compactMap({ $0.replicaSettings[name] }).max() else {
                 return nil
             }
-            // Only these two settings block ordinary clients. The other replica settings matter only to a cluster that
-            // uses transactions or share groups.
+            // Ordinary clients are blocked only by an excessive `default.replication.factor` or
+            // `offsets.topic.replication.factor`. The other replica settings matter only to a cluster that uses
+            // transactions or share groups.
             let blocksClients =
                 name == "default.replication.factor"
                 || name == "offsets.topic.replication.factor" && !hasOffsetsTopic

@@ -12,15 +12,16 @@ package enum FailureEvents {
         case request
         case task
         case configuration
-        /// The event is not counted as a failure, because the given health check already reports the condition that
-        /// caused the event, for as long as that condition lasts.
+        /// The log event is not counted as a failure, because the associated `HealthCheck` already reports the cause of
+        /// the event. That health check reports the cause for as long as the cause exists.
         case check(HealthCheck)
         /// The node's process ends after the event.
         case exit
     }
 
-    /// The time after which a client's wait for the node counts as a failure. The time is shorter than the default
-    /// request timeout of clients, and longer than a failover and than the longest default assignment interval.
+    /// A request that has waited this long for the node counts as a failure. The time is shorter than the default
+    /// request timeout of clients. It is longer than a failover, and longer than the longest default interval between
+    /// two assignments of a group.
     package static let stallTime = Duration.seconds(20)
 
     private static let table: KeyValuePairs<Place, String> = [
@@ -124,8 +125,9 @@ package enum FailureEvents {
         // Ignore an invalid frame from a peer that has not sent its client software name in ApiVersions. Such a peer is
         // probably not a Kafka client, and its arbitrary bytes only look like the length of an oversized request.
         let isForeign = event == "invalidFrame" && listed == nil && fields["software"] == nil
-        // The result of a TLS handshake depends only on the settings of both parties and on the time. If other clients
-        // have succeeded with the node's current settings, the settings of the failing client are wrong.
+        // The result of a TLS handshake depends only on the settings of both parties and on the current time. If other
+        // clients have completed a handshake with the node's current settings, and no certificate is outside its
+        // validity period, then the settings of the failing client are wrong.
         let isClientsMistake =
             fields["otherClients"] != nil
             && !["expired", "not yet valid"].contains { cause.contains($0) }

@@ -13,7 +13,8 @@ package struct HealthReport: Sendable {
 
     /// Runs all health checks on the observed state of a cluster.
     package init(_ cluster: ClusterHealthData) {
-        // Causes precede their consequences in this list. Findings of equal severity keep this order.
+        // In this list, a check that reports a cause comes before the checks that report the consequences. The later
+        // sort by severity keeps this order among findings of equal severity.
         let checks: [[HealthFinding]] = [
             cluster.certificateFindings, cluster.quorumLossFindings, cluster.listenerFindings,
             cluster.agreementFindings, cluster.brokerProblemFindings, cluster.stallFindings,
@@ -71,7 +72,7 @@ package struct FailureTolerance: Hashable, Sendable {
 }
 
 extension FailureTolerance {
-    /// Computes how many further replica failures a partition survives.
+    /// Computes how many more replicas of a partition can fail before the partition rejects writes or loses records.
     ///
     /// - Parameter unresponsive: The brokers that do not count as in sync, although the ISR may still list them.
     package init(of partition: PartitionHealthData, without unresponsive: Set<BrokerID>) {

@@ -12,14 +12,15 @@ package struct StopObstacle: Hashable, Sendable {
 /// The rules that decide whether a node can be stopped without making the quorum or a partition unavailable
 /// (docs/design/health.md). `martlet safe-to-stop`, `martlet migrate` and the readiness probe all use these rules.
 ///
-/// The rules count only nodes that are known to be running. The ISR and the quorum still list a node for some seconds
-/// after it was killed, so membership alone is not enough.
+/// The rules count a replica or a voter as available only if its node is known to be running. Membership in the ISR or
+/// in the quorum is not enough, because both still list a node for some seconds after the node was killed.
 package struct StopSafety: Sendable {
     private let cluster: ClusterHealthData
     private let caughtUpVoters: Set<BrokerID>
     private let lostNodes: Set<BrokerID>
-    /// The nodes that the operator has declared lost and that show no sign of running. Only these nodes are exempt from
-    /// the safety rules, because a node that is still running may have the only in-sync replica of a partition.
+    /// The nodes that the operator has declared permanently lost and that show no sign of running. These nodes always
+    /// count as safe to stop. The safety rules still apply to a node that was declared lost but is running, because
+    /// that node may have the only in-sync replica of a partition.
     private let stoppedLostNodes: Set<BrokerID>
     private let runningBrokers: Set<BrokerID>
 
@@ -50,8 +51,9 @@ package struct StopSafety: Sendable {
 
     /// Returns the partitions in which `broker` must rejoin the ISR before another broker is safe to stop.
     ///
-    /// The result omits the replicas that cannot rejoin the ISR by catching up, because their partition has no leader
-    /// or their log directory has failed. It also omits the replicas that a reassignment is adding.
+    /// The result omits a partition if `broker` cannot rejoin the ISR by catching up, because the partition has no
+    /// leader or the replica's log directory has failed. The result also omits a partition to which a reassignment is
+    /// adding `broker`.
     package func partitions(awaiting broker: BrokerID) -> [TopicPartition] {
         cluster.partitions.filter { partition in
             partition.leader != .none && partition.replicas.contains(broker)

@@ -114,7 +114,8 @@ public struct HealthFinding: Hashable, Sendable {
     }
 
     /// Returns a copy of the finding that names the cluster's errors as a possible cause. The only remedy of the copy
-    /// is to fix these errors first. Use this method only for a finding that an application makes no progress.
+    /// is to fix the cluster's errors first. Use this method only if the finding reports an application that makes no
+    /// progress.
     package func attributedToCluster() -> HealthFinding {
         HealthFinding(
             severity, id: check,
@@ -128,7 +129,8 @@ public struct HealthFinding: Hashable, Sendable {
         checks.contains { $0.rawValue == check }
     }
 
-    /// The finding with the severity `warning`, for a command that continues despite the finding.
+    /// A copy of the finding with the severity `warning`. A command uses the copy to report the problem when the
+    /// command continues anyway.
     package var asWarning: HealthFinding {
         var finding = self
         finding.severity = .warning
@@ -167,14 +169,14 @@ public struct HealthFinding: Hashable, Sendable {
 }
 
 extension [HealthFinding] {
-    /// Maps a check to the less severe checks that can report its cause. For example, a fenced broker is only a
-    /// warning, but can cause a leaderless partition, which is an error.
+    /// For a health check, the less severe checks whose findings can be the cause of that check's findings. For
+    /// example, a fenced broker is only a warning, but can cause a leaderless partition, which is an error.
     private static let milderCauses: [HealthCheck: [HealthCheck]] = [
         .belowMinISR: [.fencedBroker, .underReplicated], .leaderless: [.fencedBroker],
     ]
 
-    /// The findings by descending severity, except that a cause precedes its consequence. Findings of equal severity
-    /// keep their order.
+    /// The findings, sorted by descending severity. As an exception, a less severe finding comes before a more severe
+    /// finding that it can cause (`milderCauses`). Findings of equal severity keep their order.
     package var mostSevereFirst: [HealthFinding] {
         var rest = HealthFinding.Severity.allCases.reversed().flatMap { severity in
             filter { $0.severity == severity }
@@ -211,8 +213,8 @@ package enum HealthVerdict: String, Sendable {
             }
     }
 
-    /// The exit code of `martlet status` and `martlet doctor` for this verdict. No verdict has the exit code 1, which
-    /// means that the tool could not run its checks.
+    /// The exit code of `martlet status` and `martlet doctor` for this verdict. The exit code 1 is not used for any
+    /// verdict, because 1 means that the tool could not run its checks.
     package var exitCode: Int32 {
         switch self {
         case .healthy: 0

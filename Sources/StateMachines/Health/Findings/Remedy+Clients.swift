@@ -16,8 +16,8 @@ extension Remedy {
             case .task, .configuration:
                 "correct the cause; the events \(failure.name) in the log of \(node) have the details"
             }
-        // Omit the logged remedy if its text mentions data loss, because the safe actions in that text cannot be
-        // separated from the actions that discard data.
+        // Omit the remedy that the node has logged if its text mentions data loss. That remedy is a single string, so
+        // its safe actions cannot be separated from its actions that discard data.
         let logged = failure.remedy.flatMap { $0.contains(lossLabel) ? nil : keepingData($0) }
         return (logged.map { [$0] } ?? []) + [keepingData(general)]
     }
@@ -27,7 +27,8 @@ extension Remedy {
     /// Returns the remedy that lets the application commit its open transaction.
     ///
     /// Flink and similar systems keep a transaction open from one checkpoint to the next. A job that is restored from a
-    /// checkpoint commits the transactions of that checkpoint, and never writes their records again.
+    /// checkpoint commits the transactions of that checkpoint, and never writes their records again. Aborting such a
+    /// transaction would therefore lose its records.
     package static func letApplicationCommit(within remaining: Duration?) -> Remedy {
         .keepingData(
             "let the application commit: wait for its next checkpoint if it is running, or restart it from its latest "

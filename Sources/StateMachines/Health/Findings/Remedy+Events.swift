@@ -62,7 +62,8 @@ extension Remedy {
             "if there is no copy, delete these offsets with martlet delete-records"),
     ]
 
-    /// Returns the remedy that repeats a DeleteRecords request which only some replicas have applied.
+    /// Returns the remedy for a DeleteRecords request that only some replicas have applied. The remedy is to repeat the
+    /// request.
     ///
     /// - Parameter offset: The log start offset of the replica that has deleted the records.
     package static func repeatDeletion(before offset: Offset) -> Remedy {

@@ -263,8 +263,8 @@ extension Remedy {
         .keepingData("repair or mount the disk, and restart node \(id.rawValue)")
     }
 
-    /// The remedy that replaces a failed log directory without data loss. It applies if every partition in the
-    /// directory has a leader elsewhere.
+    /// The remedy that replaces a failed log directory without data loss. The remedy applies if every partition in the
+    /// directory has its leader on another broker.
     static let replaceRedundantDirectory = keepingData(
         replaceDirectory.action + ", which then copies the records from the leaders")
 

@@ -91,8 +91,8 @@ extension Remedy {
 
     // MARK: Records
 
-    /// Returns the remedies for records that a replica on broker `id` lacks or cannot read. If `id` is nil, the
-    /// remedies refer to "this broker", for use in the broker's own log.
+    /// Returns the remedies for records that a replica on broker `id` lacks or cannot read. If `id` is nil, the text of
+    /// the remedies uses the words "this broker", which suits the broker's own server log.
     package static func forDamagedRecords(of partition: TopicPartition?, on id: BrokerID?)
         -> [Remedy]
     {

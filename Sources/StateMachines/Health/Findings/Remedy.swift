@@ -26,7 +26,7 @@ package struct Remedy: Hashable, Sendable, CustomStringConvertible {
 
     package var discardsData: Bool { loss != nil }
 
-    /// The remedy as one line. The command comes last, so that it can be copied.
+    /// The remedy as one line of text. The shell command comes last, so that the operator can easily copy the command.
     package var description: String {
         (loss.map { "\(Self.lossLabel), discards \($0): " } ?? "") + action
             + (command.map { ": \($0)" } ?? "")

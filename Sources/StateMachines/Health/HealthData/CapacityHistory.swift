@@ -16,7 +16,8 @@ package struct CapacityHistory: Sendable {
     /// The upper limit for the estimated time until the file system is full. A longer estimate is reported as nil.
     private static let horizon = Duration.hours(24 * 365)
 
-    /// The start of each interval, and the maximum free amount during that interval.
+    /// The samples. Each sample has the start time of its interval, and the maximum number of free bytes or inodes that
+    /// was measured during that interval.
     private var samples: [(start: Instant, free: Int64)] = []
     private var latest: (capacity: Capacity, time: Instant)?
 

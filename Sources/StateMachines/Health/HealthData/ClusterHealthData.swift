@@ -4,8 +4,8 @@ package import Model
 package enum NodeResponse: Sendable {
     case observed(NodeHealthData)
     case failed(reason: String)
-    /// No health data is available. Either the controller runs Apache Kafka, or the cluster has no Martlet broker that
-    /// could relay the request to the controller.
+    /// The dedicated controller's health data is not available. Either that controller runs Apache Kafka, or the
+    /// cluster has no Martlet broker that could relay the request to the controller.
     case unsupported
 }
 
@@ -18,13 +18,14 @@ package struct ClusterHealthData: Sendable {
     /// The wall-clock time of the process that has collected this state.
     package var now: Timestamp
     /// The node that has collected this state for its own metrics, or nil if a process outside the cluster has
-    /// collected the state. A node does not report on other nodes, because their own metrics cover them. The exception
-    /// is the quorum leader, which reports on the voters.
+    /// collected the state. The collecting node does not report on other nodes, because each node reports its problems
+    /// in its own metrics. The exception is the quorum leader, which also reports on the voters.
     package var observingNode: BrokerID?
     /// The registered brokers, sorted by ID.
     package var brokers: [BrokerHealthData] = []
     package var quorum = QuorumState.unknown(reason: "the quorum was not described")
-    /// The responses of each server. The health checks compare these responses with each other.
+    /// The view of the cluster that each queried server has returned. The health checks compare these views with each
+    /// other.
     package var servers: [ServerHealthData] = []
     package var topics: [TopicHealthData] = []
     /// False if `topics` contains only the topics that a command has selected.
@@ -35,7 +36,8 @@ package struct ClusterHealthData: Sendable {
     package var groupsFailure: String?
     /// For each broker and each dedicated controller, the result of requesting that node's health data.
     package var nodes: [BrokerID: NodeResponse] = [:]
-    /// The largest record timestamp of each partition. Only `martlet doctor` and its console page read the timestamps.
+    /// The largest record timestamp of each partition. Only `martlet doctor` and the corresponding page of the web
+    /// console request these timestamps.
     package var maxTimestamps: [(partition: TopicPartition, time: Timestamp)] = []
 
     package init(clusterID: String, now: Timestamp) {
@@ -63,8 +65,9 @@ package struct ClusterHealthData: Sendable {
         }
     }
 
-    /// The brokers that are known not to respond to clients. A broker whose request has timed out is included only if
-    /// the controller has fenced the broker, or has received no metadata fetch from it for a long time.
+    /// The brokers that are known not to respond to clients. If a request to a broker has merely timed out, the set
+    /// contains that broker only if the controller has fenced the broker, or if the broker has not fetched metadata for
+    /// a long time.
     package var unresponsiveBrokers: Set<BrokerID> {
         let failed = brokers.filter { broker in
             switch broker.reachability {

@@ -10,7 +10,8 @@ package struct Failure: Hashable, Sendable {
         case partition
         /// A background task.
         case task
-        /// The node could not apply its dynamic configs. The failure lasts until the node applies the configs again.
+        /// The node could not apply its dynamic configs. The failure is reported until the node next tries to apply the
+        /// configs.
         case configuration
     }
 
@@ -26,7 +27,8 @@ package struct Failure: Hashable, Sendable {
     }
 
     package let scope: Scope
-    /// The name of the listener, the API or the partition, or the name of the task's log event.
+    /// The name of the listener, the API or the partition that has failed. For a background task, the value is the name
+    /// of the log event that reports the failure.
     package let name: String
     package let origin: Origin
     package let cause: String
@@ -38,7 +40,7 @@ package struct Failure: Hashable, Sendable {
     /// affect every client.
     package var listener: String?
     /// For a failed write, the log end offset of the partition. If this offset changes between two failures, other
-    /// writes have succeeded.
+    /// writes to the partition have succeeded in between.
     package var logEnd: Offset?
     /// True if the failure can stop all producers or consumers. The value is false for an administrative request, and
     /// for a single stalled request.
@@ -56,9 +58,9 @@ extension ErrorCode {
         .topicAlreadyExists, .offsetMovedToTieredStorage, .throttlingQuotaExceeded,
     ]
 
-    /// The errors that do not count as failures because a client receives them while it waits for a topic or a
-    /// transaction. The set also has the errors that only reflect a partition's state, which other health checks
-    /// report.
+    /// Errors that do not count as failures. A client receives some of these errors while it waits for a topic or a
+    /// transaction. The remaining errors only reflect the state of a partition, and other health checks report that
+    /// state.
     private static let waitErrors: Set<ErrorCode> = [
         .unknownTopicOrPartition, .unknownTopicId, .unstableOffsetCommit, .leaderNotAvailable,
         .replicaNotAvailable,

@@ -5,7 +5,8 @@ internal import Model
 /// The free space of a disk falls steadily until the logs reach their retention limits. Extrapolating the free space
 /// alone would therefore predict a full disk for every new cluster. This type corrects that forecast for retention.
 package struct LogGrowth: Hashable, Sendable {
-    /// A disk is reported if it is expected to run out of bytes or inodes within this time.
+    /// The period that the forecast covers. The health checks report a disk that is expected to run out of bytes or
+    /// inodes within this period.
     static let period = Duration.hours(24)
 
     /// The bytes that are expected to be appended to the logs during `period`.
@@ -49,9 +50,9 @@ package struct LogGrowth: Hashable, Sendable {
         retained += other.retained
     }
 
-    /// Corrects the forecast in `capacity` for retention. If retention will stop the growth of the logs before the disk
-    /// is full, the result has no `timeLeft`. Otherwise the result is `capacity` unchanged. Disk usage by files other
-    /// than the logs is assumed to keep growing.
+    /// Adjusts the estimated time until the disk is full (`capacity.timeLeft`) for the effect of retention. If
+    /// retention will stop the growth of the logs before the disk is full, the result has no `timeLeft`. Otherwise the
+    /// result is `capacity` unchanged. The method assumes that files other than the logs keep growing.
     package func applied(to capacity: Capacity) -> Capacity {
         guard let timeLeft = capacity.timeLeft, timeLeft > .zero, retained < appended else {
             return capacity

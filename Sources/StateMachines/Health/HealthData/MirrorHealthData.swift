@@ -29,10 +29,11 @@ package struct MirrorHealthData: Hashable, Sendable {
     package struct Progress: Hashable, Sendable {
         package let bootstrapServers: String
         package var topics: [Topic] = []
-        /// The reason why the coordinator cannot reach the source.
+        /// The reason why the mirror's coordinator cannot reach the source cluster.
         package var sourceFailure: String?
-        /// The problems that stop the mirror from copying records, from computing new failover offsets (cuts) or from
-        /// failing over. `Topic.failure` reports the failures of individual topics instead.
+        /// The problems that stop the mirror from copying records, from failing over, or from advancing the offsets at
+        /// which a failover would end the logs (the cut). This list omits the failures of individual topics, which are
+        /// in `Topic.failure`.
         package var problems: [String] = []
         /// The topics that have failed over, and for which the former source cluster has records beyond the failover
         /// offsets.
@@ -55,11 +56,12 @@ package struct MirrorHealthData: Hashable, Sendable {
     /// The sum of the topics' lags, or nil if the lag of any active topic is unknown.
     package var lag: Int64? { activeTopics.map(\.lag).total }
 
-    /// The longest time since the destination last had all records of a topic.
+    /// The largest time lag among the active topics. A topic's time lag is the time since the destination cluster last
+    /// had all records of the source topic.
     package var lagTime: Duration? { activeTopics.compactMap(\.lagTime).max() }
 
-    /// The age of the mirror's newest cut, which is the consistent set of offsets to which a failover truncates the
-    /// topics. If the newest cut differs between the topics, the value is the greatest of their ages.
+    /// The age of the mirror's newest cut. A cut is the consistent set of offsets to which a failover truncates the
+    /// topics. If the topics have cuts of different ages, the value is the greatest age.
     package var cutAge: Duration? { activeTopics.compactMap(\.cutAge).max() }
 }
 
@@ -80,11 +82,12 @@ extension MirrorHealthData.Topic {
         failure = topic.failure.isEmpty ? nil : topic.failure
         guard phase != .stopped else { return }
         cutAge = topic.cutAgeMs < 0 ? nil : .milliseconds(topic.cutAgeMs)
-        // The lag is unknown if the source is unreachable, because its last known end offsets may be outdated.
+        // The lag is unknown if the source cluster is unreachable, because the last known end offsets of the source
+        // partitions may be outdated.
         lag = isSourceReachable ? topic.partitions.map(\.lag).total : nil
         // A negative `lagMs` means that the partition is not being copied. In that case, use the age of the mirror's
-        // failover offsets (the cut), because the partition had all records of the source when these offsets were
-        // computed.
+        // cut, which is the set of offsets to which a failover truncates. When the cut was computed, the partition had
+        // all records of the source.
         lagTime = topic.partitions.compactMap { partition -> Duration? in
             partition.lagMs < 0 ? cutAge : .milliseconds(partition.lagMs)
         }.max()
@@ -112,11 +115,11 @@ extension ClusterHealthData {
         }
     }
 
-    /// The cluster mirrors in the order of their names. Each mirror includes its progress if its coordinator has
-    /// responded.
+    /// The cluster mirrors in the order of their names. Each mirror includes its progress if the mirror's coordinator
+    /// has responded.
     ///
-    /// If a node has collected this state for its own metrics, the list omits the mirrors that other brokers
-    /// coordinate. The metrics of those brokers cover these mirrors.
+    /// If a node has collected this health data for its own metrics, the list omits the mirrors that other brokers
+    /// coordinate. Each of these mirrors appears in the metrics of its coordinator instead.
     package var mirrors: [MirrorHealthData] {
         let observed = nodesWithCurrentMetadata.flatMap(\.mirrors).filter {
             observingNode == nil || $0.coordinator == observingNode

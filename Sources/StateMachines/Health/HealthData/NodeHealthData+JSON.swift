@@ -76,7 +76,8 @@ extension NodeResponse {
         self = .observed(node)
     }
 
-    /// Parses the responses of the controllers that a broker has relayed.
+    /// Parses the health data responses of the dedicated controllers. A broker has requested these responses and
+    /// relayed them as JSON.
     package static func relayed(in json: JSONValue) -> [BrokerID: NodeResponse] {
         var responses: [BrokerID: NodeResponse] = [:]
         for element in json.array ?? [] {

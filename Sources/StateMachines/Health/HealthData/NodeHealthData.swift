@@ -4,14 +4,14 @@ package import Model
 /// the data in a Martlet-specific tagged field of DescribeLogDirs. A dedicated controller returns the data in the same
 /// tagged field of DescribeQuorum.
 package struct NodeHealthData: Hashable, Sendable {
-    /// The tag of the field that requests a node's health data. The response carries the data as JSON under the same
-    /// tag.
+    /// The tag of the tagged field with which a request asks for a node's health data. The response carries the data as
+    /// JSON in a tagged field with the same tag.
     package static let tag: UInt32 = 0x4d79
     /// The tag of the field with which a broker relays the health data of the dedicated controllers
     /// (docs/design/health.md).
     package static let controllersTag: UInt32 = 0x4d7a
     /// The client ID of the web console that runs inside a node. That console connects to its node without using the
-    /// advertised address.
+    /// advertised address, so its requests do not show that clients can reach that address.
     package static let localConsoleClientID: Identifier = "martlet-node-console"
 
     /// The certificate of a TLS listener.
@@ -22,7 +22,8 @@ package struct NodeHealthData: Hashable, Sendable {
         /// The latest start of validity among the listener's certificate and the certificates that have signed it, or
         /// nil if that time is unknown.
         package let validFrom: Timestamp?
-        /// The whole period of validity of the certificate that expires at `expiresAt`, or nil if it is unknown.
+        /// The total length of the validity period of the certificate that expires at `expiresAt`, or nil if that
+        /// length is unknown.
         package let lifetime: Duration?
 
         package init(
@@ -55,12 +56,12 @@ package struct NodeHealthData: Hashable, Sendable {
     package var isBroker = true
     /// True for a node with the controller role.
     package var isController = false
-    /// True for a broker that runs Apache Kafka, of which only the log directories are known.
+    /// True for a broker that runs Apache Kafka. For such a broker, the health data contains only the log directories.
     package var isKafka = false
     /// The node's wall-clock time.
     package var now: Timestamp
-    /// The time for which the node has been running. If the uptime is unknown, the default value keeps the node from
-    /// counting as recently started.
+    /// The time for which the node has been running. The default of one hour applies if the uptime is unknown, so that
+    /// such a node does not count as recently started.
     package var uptime = Duration.hours(1)
     /// The stalled disk or the blocked event loop that keeps the node from working, or nil.
     package var stall: String?
@@ -124,7 +125,7 @@ package struct DirectoryHealthData: Hashable, Sendable {
 
     package var path: String
     package var state: State
-    /// The bytes of the directory's file system, or nil if they could not be measured.
+    /// The total and the free bytes of the directory's file system, or nil if they could not be measured.
     package var bytes: Capacity?
     /// The inodes of the file system, or nil if they are unknown or the file system has no fixed number of inodes.
     package var inodes: Capacity?
@@ -186,9 +187,9 @@ package struct FailingService: Hashable, Sendable {
     package let cause: String
 }
 
-/// One line of a node's summary of the records that are lost, missing or corrupt, or that the node has moved out of its
-/// logs instead of deleting them (set aside). Each line covers all such cases (`entries`) that have the same `impact`
-/// (docs/design/replication.md).
+/// One line of the summary in which a node reports its affected records (docs/design/replication.md). These records are
+/// lost, missing or corrupt, or the node has moved them out of a partition log instead of deleting them (set aside).
+/// Each line combines all cases that have the same `impact`, and `entries` is the number of these cases.
 package struct SetAsideSummary: Hashable, Sendable {
     /// The category of the affected records: `committed`, `possibly-committed`, `no-loss`, `lost`, `missing`, `corrupt`
     /// or `unconfirmed`.
@@ -219,7 +220,7 @@ package struct SetAsideSummary: Hashable, Sendable {
     var line: String { "\(impact)\t\(entries)\t\(bytes)\t\(examples)" }
 
     /// The partitions that appear in `examples`. The list can be incomplete, because `examples` describes only the
-    /// first few of the `entries` that this summary line covers.
+    /// first few of the cases that this summary line combines.
     var partitions: [TopicPartition] {
         examples.split(separator: ",").compactMap { example in
             example.split(separator: " ").first.flatMap { TopicPartition(parsing: String($0)) }

@@ -1,9 +1,9 @@
 package import Model
 internal import TextFormats
 
-/// A replica that may still have deleted or aborted records, because the leader's compaction removed the tombstones or
-/// transaction markers before the replica fetched them. The replica's log is not being rebuilt at present (decision
-/// 0350).
+/// A replica that may still have deleted or aborted records, and whose log is not currently being rebuilt from the
+/// leader (decision 0350). A replica becomes outdated if the leader's compaction removes tombstones or transaction
+/// markers before the replica has fetched them.
 package struct OutdatedReplica: Hashable, Sendable {
     package let partition: TopicPartition
     /// The reason why the replica is not being rebuilt.

@@ -3,9 +3,10 @@ package import Model
 /// The result of describing the metadata quorum.
 package enum QuorumState: Sendable {
     case described(QuorumHealthData)
-    /// The responding nodes report that they know no active controller. A timeout alone never causes this state.
+    /// The nodes that have responded report that there is no active controller. A request that merely times out never
+    /// causes this state.
     case noLeader
-    /// The quorum could not be described for another reason, such as a missing ACL or a timeout.
+    /// The quorum could not be described for a reason other than a missing leader, such as a missing ACL or a timeout.
     case unknown(reason: String)
 
     /// True if no controller is active, or if the active controller has lost its majority and is about to resign.
@@ -61,7 +62,8 @@ package struct QuorumHealthData: Sendable {
     package let highWatermark: Offset
     package let voters: [Replica]
     package let observers: [Replica]
-    /// The leader's current time, or nil if the response has no timestamps (version 0).
+    /// The current time on the quorum leader's clock, or nil if the DescribeQuorum response has no timestamps (version
+    /// 0).
     let leaderTime: Timestamp?
 
     package init(
@@ -99,7 +101,8 @@ package struct QuorumHealthData: Sendable {
         voters.count { $0.id != leader && timeSinceFetch(of: $0) ?? .zero > Self.silenceMax }
     }
 
-    /// The voters that have not fetched recently. The fetches of an observer with a voter's node ID do not count.
+    /// The voters that have not fetched recently. A voter is in this list even if an observer with the same node ID is
+    /// fetching.
     package var absentVoters: [BrokerID] {
         guard leaderTime != nil else { return [] }
         return voters.filter { $0.id != leader && !isFetching($0) }.map(\.id)
@@ -118,7 +121,8 @@ package struct QuorumHealthData: Sendable {
         }
     }
 
-    /// The absent voters whose node is running as an observer with another metadata directory (KIP-853).
+    /// The voters that have stopped fetching because their node now has a different metadata directory (KIP-853). Such
+    /// a node is running, but fetches only as an observer.
     package var replacedVoters: [Replica] {
         voters.filter { voter in
             voter.id != leader && !isFetching(voter)

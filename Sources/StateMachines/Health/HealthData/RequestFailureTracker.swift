@@ -9,8 +9,9 @@ package import Model
 package struct RequestFailureTracker: Sendable {
     /// The longest time between two failures that still count as one continuous series of failures.
     static let gapMax = Duration.seconds(10)
-    /// The longest time between two coordinator errors that still count as one continuous series. The time is short, so
-    /// that two separate failovers do not count as one series. Clients look for a coordinator about once a second.
+    /// The longest time between two coordinator errors that still count as one continuous series of errors. The time is
+    /// short, so that the errors of two separate failovers do not count as one series. The time is still long enough
+    /// for an ongoing failure, because clients look for a coordinator about once a second.
     static let coordinatorGapMax = Duration.seconds(3)
     /// How long a series of failures is still reported after its latest failure.
     static let reportedAgeMax = Duration.seconds(3)
@@ -18,7 +19,8 @@ package struct RequestFailureTracker: Sendable {
     /// ignored.
     static let streaksMax = 1_000
 
-    /// The throttle time from which a client counts as blocked. It equals the default request timeout of clients.
+    /// A client counts as blocked if a quota throttles it for at least this time. The value equals the default request
+    /// timeout of clients.
     package static let blockingThrottleTime = Duration.seconds(30)
 
     private struct Key: Hashable {
@@ -55,7 +57,7 @@ package struct RequestFailureTracker: Sendable {
         }
     }
 
-    /// Records a request that found no coordinator, or a failed write of a coordinator.
+    /// Records that a request has found no coordinator, or that a coordinator has failed to write.
     package mutating func recordCoordinatorFailure(cause: String, at now: Instant) {
         let start = currentCoordinatorStreak(at: now)?.start ?? now
         coordinatorStreak = Streak(start: start, latest: now, cause: cause)
@@ -65,8 +67,8 @@ package struct RequestFailureTracker: Sendable {
         coordinatorStreak.flatMap { now - $0.latest <= Self.coordinatorGapMax ? $0 : nil }
     }
 
-    /// Records that a quota blocks a client for `length`. A blocked client sends no further request, so a single
-    /// throttle is reported for as long as it lasts.
+    /// Records that a quota throttles a client for the time `length`. The tracker reports even a single long throttle
+    /// until that throttle ends, because a blocked client sends no further requests that could show the problem.
     package mutating func recordThrottle(of length: Duration, cause: String, at now: Instant) {
         guard length >= Self.blockingThrottleTime, now + length > throttle?.end ?? now else {
             return
@@ -74,7 +76,8 @@ package struct RequestFailureTracker: Sendable {
         throttle = (now + length, FailingService(kind: .quota, duration: length, cause: cause))
     }
 
-    /// Discards the recorded throttle, because its quota may no longer exist.
+    /// Discards the recorded throttle after the quotas have changed, because the quota that caused the throttle may no
+    /// longer exist.
     package mutating func quotasChanged() { throttle = nil }
 
     /// Returns the ongoing failures that concern no particular partition: repeated coordinator errors, and a quota
@@ -87,8 +90,8 @@ package struct RequestFailureTracker: Sendable {
         return (failing ?? []) + throttled
     }
 
-    /// Records the high watermarks of the leader partitions that have uncommitted records and that the event loop
-    /// `index` serves. Each event loop calls this method once a second.
+    /// Records the high watermarks of the partitions that this broker leads and that have uncommitted records. Each
+    /// event loop calls this method once a second for its own partitions, and passes its `index`.
     ///
     /// A high watermark that has not moved since the previous call counts as a failed write, because producers with
     /// `acks=all` receive no response until the high watermark moves.

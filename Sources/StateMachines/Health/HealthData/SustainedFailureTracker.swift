@@ -16,17 +16,20 @@ package struct SustainedFailure: Hashable, Sendable {
 /// The state machine that decides which of a node's failures have lasted long enough to be reported, whatever their
 /// cause (decision 0518).
 ///
-/// Recurring failures with the same scope, name and origin form a *streak*. The failures of a streak must make up a
-/// minimum share of all attempts, and that share depends on the origin. The tracker counts attempts only for the
-/// components that have a streak.
+/// Recurring failures with the same scope, name and origin form a *streak*. The tracker reports a streak only if its
+/// failures make up a minimum share of all attempts, such as connections or requests. That share depends on the origin,
+/// which is the party that is probably at fault. The tracker counts attempts only for the components that have a
+/// streak.
 package struct SustainedFailureTracker: Sendable {
     /// How long a series of failures must last before it is reported. A normal failover takes less time. The series
     /// must also have at least `countMin` failures.
     static let durationMin = Duration.seconds(10)
     static let countMin = 3
-    /// The share of failed attempts at or above which a component counts as failing almost completely.
+    /// A listener, an API or a partition counts as failing almost completely if at least this share of the attempts
+    /// fails.
     static let totalShare = 0.9
-    /// The number of distinct client hosts at or above which a failure is no longer attributed to a single client.
+    /// If at least this many distinct client hosts have the same failure, the tracker no longer attributes the failure
+    /// to a single client.
     static let hostsMin = 3
     /// How long a listener counts as serving clients after its latest Produce or Fetch request.
     static let servingTime = Duration.seconds(10)
@@ -49,9 +52,9 @@ package struct SustainedFailureTracker: Sendable {
         var count = 0
         var hosts: Set<String> = []
         var share: RecentShare
-        /// The number of failed requests that are recorded as failures, but that no call of `recordRequests` has
-        /// included in its total yet. `recordRequests` subtracts this number from its total, so that these requests do
-        /// not also count as successes.
+        /// The number of failed requests that no call of `recordRequests` has counted yet. `recordRequests` receives
+        /// the number of all completed requests, including the failed requests. It subtracts this value, so that the
+        /// failed requests do not also count as successes.
         var uncountedRequests = 0
     }
 
@@ -166,7 +169,7 @@ extension SustainedFailureTracker.Streak {
     }
 
     /// True if the failures are frequent enough, and have lasted long enough, to be reported. A failure that the node
-    /// itself has caused counts at once, unless it is a failed connection.
+    /// itself has caused is reported immediately, unless the failure is a failed connection.
     fileprivate var isSustained: Bool {
         if failure.origin == .node, failure.scope != .listener { return true }
         return hasRequiredShare && count >= SustainedFailureTracker.countMin
@@ -184,7 +187,8 @@ private struct RecentShare {
 
     init(at now: Instant) { updatedAt = now }
 
-    /// The share from 0 to 1. It is 1 as long as no attempt has succeeded.
+    /// The share of the recent attempts that have failed, from 0 to 1. The value is 1 as long as no attempt has
+    /// succeeded.
     var value: Double { successes > 0 ? failures / (failures + successes) : 1 }
 
     mutating func add(failures newFailures: Int, successes newSuccesses: Int, at now: Instant) {

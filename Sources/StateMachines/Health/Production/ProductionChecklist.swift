@@ -48,8 +48,8 @@ package struct ProductionChecklist {
     private func evidence(for requirement: ProductionGap.Requirement) -> Evidence {
         switch requirement {
         case .encryption:
-            // Include `controller.listener.names`, because a broker's configs also show the security protocol of a
-            // dedicated controller's listener.
+            // Also examine the listeners in `controller.listener.names`. A broker's configs contain the security
+            // protocol of these listeners, so this check also covers the listeners of dedicated controllers.
             examineConfigs { configs in
                 ListenerSecurity.all(
                     listedIn: "listeners", "controller.listener.names", of: configs

@@ -11,17 +11,17 @@ package struct ProductionChecklistData: Sendable {
 
     /// The result of requesting the status of the backup that the brokers name in `console.backup.url`.
     package enum Backup: Sendable {
-        /// No broker has `console.backup.url`. A backup process may be running anyway, because that process is an
-        /// ordinary client.
+        /// No broker has the config `console.backup.url`. A backup process may be running anyway, because a backup
+        /// process is an ordinary client and does not depend on that config.
         case notNamed
         case failed(url: String, reason: String)
-        /// The backup process has responded. `pointAge` is the age of its newest restore point, or nil if it has no
-        /// restore point. `problem` describes a damaged backup object, or a failure since the newest complete restore
-        /// point.
+        /// The backup process has responded. `pointAge` is the age of the backup's newest restore point, or nil if the
+        /// backup has no restore point. `problem` describes a damaged backup object, or a failure that has occurred
+        /// after the newest complete restore point was created.
         case running(url: String, pointAge: Duration?, problem: String?)
     }
 
-    /// The responses of the brokers. A broker that was not reachable has no entry.
+    /// The result of requesting each broker's configs. A broker that was not reachable has no entry.
     package var configs: [BrokerID: BrokerConfigs] = [:]
     package var backup = Backup.notNamed
 

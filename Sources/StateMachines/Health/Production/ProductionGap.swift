@@ -17,7 +17,7 @@ package struct ProductionGap: Hashable, Sendable {
     package let state: State
     package let evidence: String
 
-    /// The steps that meet the requirement, in their order.
+    /// The steps that the operator must take to meet the requirement, in the order in which to take them.
     package var steps: [Remedy] {
         switch requirement {
         case .encryption: [.encryptListeners]
@@ -34,7 +34,7 @@ package struct ProductionGap: Hashable, Sendable {
         ["  \(requirement.rawValue): \(state.rawValue) (\(evidence))"] + steps.map { "      \($0)" }
     }
 
-    /// The gap as `martlet doctor --json` prints it.
+    /// The unmet or unverified requirement in the JSON form that `martlet doctor --json` prints.
     package var json: JSONValue {
         [
             "requirement": requirement.rawValue, "state": state.rawValue, "evidence": evidence,

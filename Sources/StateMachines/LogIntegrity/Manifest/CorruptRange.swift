@@ -11,8 +11,9 @@ public struct CorruptRange: Hashable, Sendable {
     public let from: Offset
     /// The first offset after the corrupt range.
     public let to: Offset
-    /// True if no repair is in progress. Either no other replica has the records, or the repair must wait for the next
-    /// pass of the log scrubber.
+    /// True if the range is corrupt and no repair is in progress. Either no other replica has the records, or the
+    /// repair must wait for the next pass of the log scrubber, which is the background task that verifies and repairs
+    /// logs.
     public var isUnrepaired: Bool
     /// True if the log scrubber still has to check the range, because a read found it corrupt or a repair may have
     /// become possible.

@@ -16,7 +16,7 @@ public struct LogPoint: Hashable, Sendable {
         self.offset = offset
     }
 
-    /// Creates the point at the start of a segment.
+    /// Creates the position of the first byte of the segment with the base offset `segment`.
     public init(startOf segment: Offset) {
         self.init(segment: segment, position: 0, offset: segment)
     }

@@ -2,17 +2,18 @@ public import Model
 public import ProducerState
 public import Records
 
-/// A run of batches in one segment. A span starts where the previous span of its segment ends.
+/// A span, which is a run of record batches in one segment. A span starts where the previous span of its segment ends.
 ///
-/// The CRC of a batch covers neither its base offset nor its leader epoch, and a transaction index has no checksum. The
-/// span stores the values with which these offsets, epochs and index entries can be verified.
+/// The CRC of a batch covers neither the batch's base offset nor its leader epoch, and a transaction index has no
+/// checksum. The span therefore stores the values that are needed to verify the base offsets, the leader epochs and the
+/// transaction index entries.
 public struct LogSpan: Hashable, Sendable {
     public enum Kind: Hashable, Sendable {
         /// Batches of one leader epoch without an offset gap. The base offset of each batch can therefore be computed
         /// from the start of the span.
         case consecutive(LeaderEpoch)
-        /// Batches with offset gaps, for example after compaction. `digest` is the sum of the batches'
-        /// `LogSpan.digest(of:)` values.
+        /// Batches with offset gaps, for example after compaction. `digest` is the sum of one hash per batch. Each hash
+        /// covers the batch's base offset and leader epoch (`LogSpan.digest(of:)`).
         case sparse(digest: UInt64)
         /// Batches that this broker has not verified yet, for example because Apache Kafka wrote them.
         case unverified
@@ -20,8 +21,8 @@ public struct LogSpan: Hashable, Sendable {
         case missing
     }
 
-    /// The maximum size in bytes of a span with offset gaps. The limit bounds the number of batch headers that a read
-    /// must verify against the span's digest.
+    /// The maximum size in bytes of a span (run of batches) that has offset gaps. One hash covers all batch headers of
+    /// such a span, so the limit bounds the number of headers that a read must verify.
     static let sparseBytesMax = 4 << 20
 
     public var kind: Kind
@@ -35,7 +36,7 @@ public struct LogSpan: Hashable, Sendable {
         self.end = end
     }
 
-    /// Creates the only span of an empty segment.
+    /// Creates the span (run of batches) that represents an empty segment. The span has no bytes.
     public init(emptyAt segment: Offset) {
         self.init(.consecutive(.none), end: LogPoint(startOf: segment))
     }
@@ -94,7 +95,8 @@ public struct LocatedSpan: Hashable, Sendable {
 public struct SegmentSpans: Hashable, Sendable {
     public private(set) var all: [LogSpan]
 
-    /// Creates the spans of the segment with the base offset `segment`. An empty list describes an empty segment.
+    /// Creates the list of spans (runs of batches) of the segment with the base offset `segment`. Pass no spans for an
+    /// empty segment.
     public init(_ spans: [LogSpan] = [], in segment: Offset) {
         all = spans.isEmpty ? [LogSpan(emptyAt: segment)] : spans
     }
@@ -108,13 +110,14 @@ public struct SegmentSpans: Hashable, Sendable {
     /// True if the segment has batches whose offsets and leader epochs this broker has not verified yet.
     public var hasUnverified: Bool { all.contains { $0.kind == .unverified } }
 
-    /// Returns the span that contains the byte at `position`, or nil if the spans end before that byte.
+    /// Returns the span (run of batches) that contains the byte at `position` in the segment, or nil if the last span
+    /// ends before that byte.
     public func span(at position: Int) -> LocatedSpan? {
         let index = index(at: position)
         return index < all.count ? located(index) : nil
     }
 
-    /// Calls `body` for each span that contains some of `bytes`.
+    /// Calls `body` for each span (run of batches) that overlaps the byte range `bytes` of the segment.
     public func forEach<Failure>(
         in bytes: Range<Int>, _ body: (LocatedSpan) throws(Failure) -> Void
     ) throws(Failure) {
@@ -137,7 +140,8 @@ public struct SegmentSpans: Hashable, Sendable {
 
     // MARK: Changing the spans
 
-    /// Extends the spans by a batch that was appended to the segment.
+    /// Adds a newly appended batch to the segment's spans (runs of batches), either by extending the last span or by
+    /// starting a new span.
     public mutating func append(_ batch: RecordBatchHeader) {
         let index = all.count - 1
         let next = LogPoint(
@@ -159,7 +163,8 @@ public struct SegmentSpans: Hashable, Sendable {
         }
     }
 
-    /// Extends the spans up to `point`, and marks the added batches as not yet verified.
+    /// Adds the batches between the end of the segment's last span (run of batches) and `point`, and marks these
+    /// batches as not yet verified.
     public mutating func appendUnverified(upTo point: LogPoint) {
         if point.position > end.position { add(.unverified, upTo: point) }
     }
@@ -170,10 +175,11 @@ public struct SegmentSpans: Hashable, Sendable {
     }
 
     /// Truncates the segment's spans (runs of batches) at `point`. The caller must then call `setAborted` to recompute
-    /// the digests of the aborted transactions.
+    /// the hashes of the aborted transactions.
     ///
-    /// - Parameter removedDigest: The digest of the removed batches between `point` and the end of the span that
-    ///   contains `point`. If the value is nil and that span has offset gaps, the span is marked as `unverified`.
+    /// - Parameter removedDigest: The sum of the hashes (`LogSpan.digest(of:)`) of the batches that are removed from
+    ///   the span that contains `point`. If the value is nil and that span has offset gaps, the rest of the span is
+    ///   marked as `unverified`.
     public mutating func truncate(to point: LogPoint, removedDigest: UInt64?) {
         guard let span = span(at: point.position) else { return }
         all.removeSubrange(index(at: point.position)...)

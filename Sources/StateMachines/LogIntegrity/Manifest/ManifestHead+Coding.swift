@@ -91,8 +91,9 @@ extension ManifestHead.BodyReference {
         claimed = first..<end
     }
 
-    /// Encodes `spans` (runs of batches) as the body of a manifest. Returns the bytes and a `BodyReference` that marks
-    /// all these spans as required. The `position` of the reference is still zero.
+    /// Encodes `spans` (runs of batches) as the body of a log manifest. Returns the encoded bytes and a
+    /// `BodyReference`, which states that the log must contain all these spans. The `position` of the reference, which
+    /// is the body's position in the manifest file, is left at zero.
     public static func encode(_ spans: [LogSpan]) -> (reference: Self, bytes: SharedBytes) {
         var writer = ByteWriter(capacity: spans.count * LogSpan.encodedSize)
         for span in spans { span.encode(to: &writer) }
@@ -103,7 +104,8 @@ extension ManifestHead.BodyReference {
         return (reference, bytes)
     }
 
-    /// Decodes the spans in the manifest body to which this value refers. Returns nil if the body is damaged.
+    /// Decodes the spans (runs of batches) from the bytes of the manifest body that this reference describes. Returns
+    /// nil if the body is damaged.
     public func decode(_ body: SharedBytes) -> [LogSpan]? {
         guard spanCount > 0 else { return [] }
         guard body.count == bytes.count, body.crc32c(0..<body.count) == checksum else { return nil }

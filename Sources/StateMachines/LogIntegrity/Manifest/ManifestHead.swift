@@ -1,18 +1,19 @@
 public import Model
 
-/// The part of a log's manifest that fits into one disk sector. The head can therefore be overwritten atomically, and
-/// without allocating disk space.
+/// The head of a log manifest. The manifest is the file that lists the batches which a partition log must contain. The
+/// head fits into one disk sector, so it can be overwritten atomically and without allocating disk space.
 public struct ManifestHead: Hashable, Sendable {
     /// The maximum number of runs of batches (`LogSpan`) that fit into the manifest's head.
     public static let spansMax = 7
 
-    /// The location of the body, which holds the older spans, in the manifest file.
+    /// The location of the manifest's body in the manifest file. The body lists the log's older spans (runs of
+    /// batches), whereas the head lists the newest spans.
     public struct BodyReference: Hashable, Sendable {
         public var position = 0
         public var spanCount = 0
         public var checksum: UInt32 = 0
-        /// The indexes of the spans (runs of batches) in the manifest's body that the log must still contain. The other
-        /// spans describe deleted or truncated batches.
+        /// The manifest's body is a list of spans (runs of batches). This range has the indexes of the spans that the
+        /// log must still contain. The spans outside the range describe batches that have been deleted or truncated.
         public var claimed = 0..<0
 
         public init() {}
@@ -27,8 +28,9 @@ public struct ManifestHead: Hashable, Sendable {
     public var generation: Int64 = 0 {
         didSet { lastSyncedSegment = .zero }
     }
-    /// The base offset of the newest segment that has been synced, at least in part, since the log was last truncated.
-    /// `syncedPoint` can be in an earlier segment if the manifest's head has no space to list all newly synced batches.
+    /// The base offset of the newest segment that has been synced, at least in part, after the log's latest truncation.
+    /// This segment can be later than the segment of `syncedPoint`, because `syncedPoint` lags behind if the manifest's
+    /// head has no space to list all newly synced batches.
     public var lastSyncedSegment = Offset.zero
     /// The earliest offset that consumers may read.
     public var startOffset = Offset.zero
@@ -36,18 +38,18 @@ public struct ManifestHead: Hashable, Sendable {
     public var isTiered = false
     /// True if the partition had other replicas when this replica last received its assignment.
     public var hasOtherReplicas = false
-    /// True if the log may have been truncated after the recovery point was checkpointed. The checkpoint then does not
-    /// prove that any record is durable.
+    /// True if the log may have been truncated after its recovery point was checkpointed. The checkpointed recovery
+    /// point is then outdated, and does not prove that any record is durable.
     public var isRecoveryPointStale = false
     /// True if the log may lack tombstones or transaction markers that the leader's compaction had already removed.
     public var needsRebuild = false
-    /// True if this log was created by a rebuild, which copies the leader's log. The replaced log must then be set
-    /// aside (kept outside the partition) instead of deleted. In contrast, a move between log directories deletes the
-    /// old log.
+    /// True if this log is a new copy of the leader's log that replaces the replica's previous log (a rebuild). The
+    /// broker must then keep the previous log's files outside the partition (set aside) instead of deleting them. In
+    /// contrast, a move between log directories deletes the previous log.
     public var isRebuilt = false
     /// The end offset of the last appended batch that follows an offset gap, or zero if there is no such batch. The log
-    /// stores this value before it writes the batch, so recovery accepts the gap even if the manifest does not list the
-    /// batch yet.
+    /// sets this value before it writes such a batch. Recovery can then accept the gap as valid even if the manifest
+    /// does not list the batch yet.
     public var gapEnd = Offset.zero
     /// The offset below which recovery accepts every offset gap as valid, even if the manifest does not list the
     /// batches around the gap.
@@ -59,15 +61,16 @@ public struct ManifestHead: Hashable, Sendable {
     /// from compaction or from a lost segment. The value becomes nil once a comparison with another replica has shown
     /// that the gaps are valid.
     public var unconfirmedOffsets: Range<Offset>?
-    /// The log directory whose journal may have the only durable copy of the log's newest batches.
-    /// The zero ID means that no journal has been recorded for the log.
+    /// The log directory whose journal may have the only durable copy of the log's newest batches. The zero ID means
+    /// that the manifest names no journal for this log.
     public var journalDirectory = DirectoryID.zero
     public var loss: ReplicaHealth.Loss?
     /// The offsets that the log had when its topic was deleted. The value is set only while the broker retains the log
     /// so that the topic can be undeleted.
     public var retained: DeletedLogState?
     public var body = BodyReference()
-    /// The newest runs of batches, which follow the runs in the manifest's body. The list is never empty.
+    /// The log's newest spans (runs of batches). The older spans are stored in the manifest's body. This list is never
+    /// empty.
     public var recentSpans: [LogSpan]
 
     /// Creates the manifest head of an empty log that starts at `segment`.
@@ -80,15 +83,16 @@ public struct ManifestHead: Hashable, Sendable {
     public var syncedPoint: LogPoint { recentSpans[recentSpans.count - 1].end }
 
     /// The point in the log at which journal replay starts. Replay must skip this log's journal entries before that
-    /// point. A compaction or a repair may have replaced the earlier segments, so the byte positions in the skipped
-    /// entries may no longer be valid.
+    /// point, because their byte positions may no longer be valid: a compaction or a repair may have replaced the
+    /// segments to which these entries refer.
     public var replayStart: LogPoint {
         syncedPoint.segment < lastSyncedSegment ? LogPoint(startOf: lastSyncedSegment) : syncedPoint
     }
 }
 
-/// The offsets that a log had when its topic was deleted. The checkpoint files no longer list a deleted log, so its
-/// manifest stores these values until the log is restored.
+/// The offsets, such as the log start offset and the recovery point, that a log had when its topic was deleted. The
+/// checkpoint files no longer list a deleted log, so the log's manifest stores these offsets until the topic is
+/// undeleted.
 public struct DeletedLogState: Hashable, Sendable {
     public var logStartOffset = Offset.zero
     public var recoveryPoint = Offset.zero

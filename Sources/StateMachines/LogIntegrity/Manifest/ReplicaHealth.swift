@@ -6,11 +6,12 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// The evidence that a log may lack acknowledged records at its end. The manifest stores this evidence until the
     /// replica has caught up with its leader or has become the leader.
     public struct Loss: Hashable, Sendable {
-        /// The highest log end offset that the log is known to have had before the loss.
+        /// The highest log end offset that the log is known to have had before it lost records.
         public var provenEnd: Offset
         /// The start of an offset range whose records are readable but may differ from the leader's records, or nil if
-        /// the log has no such range. The state that is derived from these records may differ too. The range ends at
-        /// `provenEnd`. A follower keeps these records until it has rebuilt its log.
+        /// the log has no such range. The range ends at `provenEnd`. Any state that is derived from these records may
+        /// also differ from the leader's state. A follower keeps these records until it has replaced its log with a
+        /// copy of the leader's log.
         public var unreliableOffset: Offset?
         /// True if the journal of the log directory was missing or corrupt. The log may then have lost records beyond
         /// `provenEnd` too.
@@ -49,17 +50,19 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// The offset ranges of the lost segments and the corrupt batches that log recovery has found and left in place, in
     /// ascending order. Ranges below the log start offset are omitted.
     public var damagedRanges: [DamagedRange]
-    /// The offset ranges that the log scrubber is checking or repairing. They include the corruption that reads and the
-    /// scrubber have found, and the `damagedRanges` once their repair has begun. Ranges below the log start offset are
-    /// omitted.
+    /// The offset ranges that the log scrubber, a background task, is checking or repairing. The list has the corrupt
+    /// ranges that reads or the scrubber have found. It also has each of the `damagedRanges` whose repair has begun.
+    /// Ranges below the log start offset are omitted.
     public var corruptRanges: [CorruptRange]
-    /// The offset gaps between segments that recovery had to accept because the log had no manifest, in ascending
-    /// order. Each gap may be a lost segment, until a comparison with another replica has shown that the gap is valid.
+    /// The offset gaps between segments that recovery could not verify because the log had no manifest, in ascending
+    /// order. Each gap may be a lost segment. Only a comparison with another replica can show that no records were lost
+    /// in the gap.
     public var unconfirmedGaps: [Range<Offset>]
-    /// True if the log has fetched batches from which the leader's compaction had removed records.
+    /// True if this replica may lack tombstones or transaction markers, because the leader's compaction had removed
+    /// records before this replica fetched them.
     public var hasMissedCompaction = false
-    /// True if the log scrubber has decided, in the current leader epoch, that the damage must be repaired by
-    /// rebuilding the whole log from the leader.
+    /// True if the damage must be repaired by copying the whole log from the leader again. The log scrubber makes this
+    /// decision, and the decision applies only to the current leader epoch.
     public var isRepairedByRebuild = false
 
     public init(
@@ -89,10 +92,12 @@ public struct ReplicaHealth: Hashable, Sendable {
         return (known + unconfirmedGaps.map(\.lowerBound)).min()
     }
 
-    /// Returns the most serious reason to rebuild the log from the leader, or nil if the log needs no rebuild.
+    /// Returns the most serious reason to replace this log with a copy of the leader's log (a rebuild), or nil if the
+    /// log needs no rebuild.
     ///
-    /// - Parameter isCompacted: True if the topic is compacted. In any other topic, an offset gap may mean that the
-    ///   leader has lost records, so the gap is no reason to prefer the leader's log.
+    /// - Parameter isCompacted: True if the topic is compacted. In a topic without compaction, an offset gap in the
+    ///   fetched records may mean that the leader has lost records. Such a gap is therefore no reason to copy the
+    ///   leader's log.
     public func rebuildCause(isCompacted: Bool) -> RebuildCause? {
         if isRepairedByRebuild, !damagedRanges.isEmpty || !corruptRanges.isEmpty { return .damage }
         if loss?.unreliableOffset != nil { return .unreliableRecords }
@@ -118,10 +123,11 @@ public struct ReplicaHealth: Hashable, Sendable {
 
     /// Returns the first damaged offset range at which a read from `offset` must stop.
     ///
-    /// - Parameter isReadCommitted: True for a `read_committed` consumer. Such a read must also stop at the first
-    ///   record of any transaction whose marker may be in a damaged range. If such a read stops at one of the
-    ///   `unconfirmedGaps`, it cannot return any record before that gap either.
-    /// - Parameter stopsAtGaps: True if the read must also stop at the `unconfirmedGaps`, which may be lost segments.
+    /// - Parameter isReadCommitted: True for a `read_committed` consumer. Such a read must stop earlier, at the first
+    ///   record of any transaction whose commit or abort marker may be in a damaged range. If one of the
+    ///   `unconfirmedGaps` blocks such a read, all records before that gap are unreadable too.
+    /// - Parameter stopsAtGaps: True if the read must also stop at the `unconfirmedGaps`, which are offset gaps that
+    ///   may be lost segments.
     public func firstUnreadableRange(from offset: Offset, isReadCommitted: Bool, stopsAtGaps: Bool)
         -> CorruptRange?
     {

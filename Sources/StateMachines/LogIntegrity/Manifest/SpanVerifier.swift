@@ -14,8 +14,9 @@ public struct SpanVerifier: Sendable {
         point = LogPoint(startOf: spans.end.segment)
     }
 
-    /// Returns true if the segment's next batch matches the manifest. In a run of batches with offset gaps, the digest
-    /// can be compared only at the last batch, so a corrupt batch may be detected only there.
+    /// Returns true if `batch`, which must be the segment's next batch, matches the manifest. For a run of batches with
+    /// offset gaps, the manifest has only one hash of the whole run. This method may therefore detect a corrupt batch
+    /// in such a run only when it receives the run's last batch.
     public mutating func accepts(_ batch: RecordBatchHeader) -> Bool {
         guard let span = spans.span(at: point.position), span.permits(batch, at: point) else {
             return false

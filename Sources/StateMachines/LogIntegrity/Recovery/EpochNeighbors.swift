@@ -1,8 +1,8 @@
 public import Model
 
-/// The leader epochs of the batches around a batch that the manifest does not list. Recovery uses these epochs to
-/// detect a corrupt leader epoch, which the CRC does not cover. The epochs of a log never decrease, so a batch whose
-/// epoch breaks that order is corrupt.
+/// The leader epochs of the batches before and after one batch. Recovery uses these epochs to verify the leader epoch
+/// of a batch that the log's manifest does not list, because the CRC does not cover the leader epoch. The epochs of a
+/// log never decrease, so a batch whose epoch breaks that order is corrupt.
 public struct EpochNeighbors: Sendable {
     /// The assessment of one batch's leader epoch.
     public enum Verdict: Hashable, Sendable {
@@ -10,9 +10,9 @@ public struct EpochNeighbors: Sendable {
         /// The batch's leader epoch is corrupt. `original` is the presumed correct epoch: the epoch of the preceding
         /// batch, or else the epoch of the next batch.
         case corrupt(original: LeaderEpoch)
-        /// The batch is left over from before a truncation, because this batch and the next batch both have a lower
-        /// leader epoch than the preceding batch. A power failure can make truncated batches reappear after newly
-        /// appended batches.
+        /// The batch was removed by an earlier truncation and has reappeared. A power failure can make truncated
+        /// batches reappear after newly appended batches. The evidence is that this batch and the next batch both have
+        /// a lower leader epoch than the preceding batch.
         case stale
     }
 
@@ -41,11 +41,13 @@ public struct EpochNeighbors: Sendable {
         guard epoch >= .none else { return corrupt }
         guard let next, next != epoch else { return .plausible }
         if next > epoch {
-            // The next batch has a higher epoch, so either a new epoch begins there or this batch's epoch is corrupt.
-            // Without a preceding batch, only the leader epoch checkpoint can distinguish these cases.
+            // The next batch has a higher leader epoch. Either a new epoch begins with the next batch, or this batch's
+            // epoch is corrupt. Without a preceding batch, only the leader epoch checkpoint can distinguish these
+            // cases.
             return previous == nil && checkpointed == next ? corrupt : .plausible
         }
-        // Corruption has either raised the leader epoch of this batch, or lowered the leader epoch of the next batch.
+        // The next batch has a lower leader epoch than this batch, but epochs never decrease. Corruption has therefore
+        // either raised the epoch of this batch or lowered the epoch of the next batch.
         let isConfirmed =
             checkpointed == epoch || previous ?? next > next || following.dropFirst().first == epoch
         return isConfirmed ? .plausible : corrupt

@@ -21,8 +21,8 @@ public struct RecoveryEvidence: Sendable {
         /// Recovery leaves all damage in place, even corrupt batches at the end of the log, because no other replica
         /// can supply these batches.
         case keepAll
-        /// Recovery truncates the log at the first corrupt batch above the recovery point. An intact replica then has a
-        /// longer log, and is preferred in an election.
+        /// Recovery truncates the log at the first corrupt batch above the recovery point. Any intact replica then has
+        /// a longer log than this replica, so a leader election prefers the intact replica.
         case endAtCorruption
         /// Recovery truncates the log at the first damage or offset gap of any kind, as Raft requires.
         case endAtAnyDamage
@@ -39,17 +39,18 @@ public struct RecoveryEvidence: Sendable {
     public var recoveryPoint = Offset.zero
     /// The earliest offset that consumers may read.
     public var startOffset = Offset.zero
-    /// The highest offset that is known to have been durable from a source other than the manifest and the checkpoint
-    /// files.
+    /// The highest log end offset that is known to have been durable, according to a source other than the manifest and
+    /// the checkpoint files. The log directory's journal is such a source.
     public var durableEnd = Offset.zero
     /// The end offset of the acknowledged records that the log may have lost, according to the log directory's journal.
-    /// The value is zero if that offset is unknown, and nil if the journal shows no loss.
+    /// The value is zero if records may be lost but their end offset is unknown. The value is nil if the journal shows
+    /// no loss.
     public var lostEnd: Offset?
-    /// The log directories whose journals the broker has replayed during this startup, or nil if the log is opened
-    /// after the startup.
+    /// The log directories whose journals the broker has replayed during its current startup, or nil if the broker
+    /// opens the log after the startup has finished.
     public var replayedJournals: Set<DirectoryID>?
-    /// True if the log has no valid manifest although this broker once wrote a manifest for the log. The value is false
-    /// if Apache Kafka has used the log since then.
+    /// True if this broker once wrote a manifest for the log, but the log no longer has a valid manifest. The value is
+    /// false if Apache Kafka has used the log after the manifest was written.
     public var isManifestLost = false
 
     public init(manifest: LogManifest?, files: [SegmentFile]) {
@@ -66,17 +67,18 @@ public struct SegmentExamination: Hashable, Sendable {
     public let fileSize: Int?
     /// The base offset of the next segment, or nil for the last segment.
     public let nextSegment: Offset?
-    /// The runs of batches that the segment must contain according to the manifest. They cover no bytes if the manifest
-    /// lists nothing for the segment.
+    /// The runs of batches that the segment must contain according to the log's manifest. If the manifest lists no
+    /// batches for the segment, the value describes an empty segment.
     public let claims: SegmentSpans
-    /// True if the segment's batches need not be read.
+    /// True if recovery can accept the segment without reading its batches.
     public let isTrusted: Bool
-    /// The offset from which a scan must read the batches.
+    /// The offset from which recovery must read and verify the segment's batches.
     public let scanStart: Offset
-    /// The limit for offset gaps in the part of the segment that the manifest does not list. In that part, a gap before
-    /// a batch is valid only if the batch ends at or below this offset.
+    /// The offset up to which offset gaps are valid in the part of the segment that the manifest does not list. In that
+    /// part, recovery accepts a gap only if the batch after the gap ends at or below this offset.
     public let gapEnd: Offset
-    /// The offset below which a completed sync has covered the batches. Later batches may be only in the page cache.
+    /// The offset below which a completed sync has made the batches durable. Later batches may exist only in the page
+    /// cache.
     public let provenEnd: Offset
     /// The offset below which the batches are known to have been durable. Invalid bytes below this offset are
     /// corruption, and cannot be a torn write.
@@ -89,7 +91,7 @@ public struct SegmentScan: Hashable, Sendable {
     public enum Remainder: Hashable, Sendable {
         /// The bytes may be an incomplete write that a power failure has interrupted.
         case tornWrite
-        /// The bytes are corrupt, because an interrupted write cannot explain them.
+        /// The bytes after the last valid batch are corrupt. An interrupted write cannot have produced these bytes.
         case corrupt
     }
 

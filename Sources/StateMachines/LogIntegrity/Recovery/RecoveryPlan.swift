@@ -3,23 +3,24 @@ public import Model
 /// The changes that log recovery must make to a log, and the data loss that recovery has found.
 public struct RecoveryPlan: Hashable, Sendable {
     /// The point at which recovery truncates the log, or nil if no truncation is needed. Recovery does not delete the
-    /// later bytes and segments, but moves them out of the log into the store for set-aside data.
+    /// later bytes and segments. It moves them out of the log and keeps them separately (set aside).
     public var truncationPoint: LogPoint?
-    /// The points at which invalid bytes start at the end of a segment other than the active segment. Recovery removes
-    /// these bytes, but keeps the later segments.
+    /// The points at which recovery shortens inactive segments that end with invalid bytes. Each point is the start of
+    /// the invalid bytes. Recovery removes these bytes, but keeps the later segments.
     public var trims: [LogPoint] = []
     /// The offset ranges whose segment files were lost, in ascending order.
     public var missing: [Range<Offset>] = []
     /// The corrupt ranges that stay in the log until they are repaired, in ascending order.
     public var damage: [SegmentDamage] = []
-    /// The offset range with the gaps between segments that no manifest explains. Only a comparison with another
-    /// replica can show whether compaction has left these gaps, or whether segments were lost.
+    /// The offset range that covers all unverified gaps between segments. A gap is unverified if no manifest shows that
+    /// the gap is valid. Only a comparison with another replica can show whether compaction has left these gaps, or
+    /// whether segments were lost.
     public var unconfirmedOffsets: Range<Offset>?
     /// The evidence that records are missing at the end of the log, or nil if the log has every record that the replica
     /// may have acknowledged.
     public var loss: ReplicaHealth.Loss?
-    /// The cases of the recovery logic that applied to this log. The broker's log events and the simulator's coverage
-    /// report use this set.
+    /// The branches of the recovery logic that were taken for this log. The broker's server log and the simulator's
+    /// coverage report show this set.
     public var branches: Set<RecoveryBranch> = []
 
     public init() {}
@@ -47,13 +48,13 @@ public enum RecoveryRejection: Hashable, Sendable {
 public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
     /// The log has segments but no valid manifest, so recovery accepts the segments as they are.
     case logAdopted
-    /// A compaction or a repair was interrupted while it replaced segments, so recovery accepts these segments as they
-    /// are.
+    /// A compaction or a repair was interrupted while it was replacing segments. Recovery therefore accepts the
+    /// affected segments without comparing them with the manifest.
     case swapAdopted
     /// The deletion of old segments was interrupted, so the log still has segments that the manifest no longer lists.
     case leftoverAdopted
-    /// The log may have been truncated after the recovery point was checkpointed. Recovery therefore ignores the
-    /// checkpoint, and uses the lower offset up to which the manifest shows the log as synced.
+    /// The log may have been truncated after its recovery point was checkpointed. Recovery therefore ignores the
+    /// checkpointed recovery point. It uses the manifest's synced offset instead, which is lower.
     case recoveryPointIgnored
     case cleanShutdownTrusted
     /// The log has batches that were written after the manifest was last updated, and recovery keeps these batches.
@@ -75,7 +76,8 @@ public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
     /// The log has an offset gap between two segments, or before the first segment, and no manifest shows whether the
     /// gap is valid.
     case gapUnconfirmed
-    /// The log has lost its manifest, and may therefore lack segments or have an outdated log start offset.
+    /// The log's manifest file was lost. Recovery therefore cannot rule out that segments are missing or that the log
+    /// start offset is outdated.
     case manifestLost
     /// The journal that may have held the log's newest batches was not replayed. Either the journal is missing or
     /// corrupt, or the log was moved to another log directory.

@@ -11,17 +11,18 @@ public struct RecoveryPlanner: Sendable {
     /// The non-empty runs of batches that the manifest lists, by the base offset of their segment. The segments that an
     /// interrupted compaction or repair may have replaced are omitted.
     private let claims: [Offset: [LogSpan]]
-    /// For each segment in the manifest, the offset range that the manifest lists, in ascending order. The ranges
-    /// include the offsets that the manifest already marks as lost.
+    /// For each segment that the manifest lists, the offset range that the segment must cover, in ascending order. The
+    /// ranges include the offsets that the manifest already marks as lost.
     private let claimedRanges: [Range<Offset>]
     private let firstClaimedSegment: Offset
 
     /// The offset below which the indexes, the leader epochs and the producer state are durable.
     public let recoveryPoint: Offset
-    /// The highest offset that a completed sync proves to have been durable.
+    /// The highest log end offset that a completed sync is known to have made durable.
     ///
-    /// The checkpointed high watermark is no such proof. It can be above the synced records in a topic with
-    /// `flush.before.ack=false`, in a follower that is catching up, and in a log that Apache Kafka wrote.
+    /// The checkpointed high watermark is not used for this value, because the high watermark can be above the synced
+    /// records. That can happen in a topic with `flush.before.ack=false`, in a follower that is catching up, and in a
+    /// log that Apache Kafka wrote.
     public let provenEnd: Offset
     /// The instructions for examining each segment, in the order of the segments.
     public private(set) var examinations: [SegmentExamination] = []
@@ -51,14 +52,15 @@ public struct RecoveryPlanner: Sendable {
         evidence.wasCleanShutdown && head.map { $0.syncedPoint.offset <= recoveryPoint } != false
     }
 
-    /// True if recovery treats lost bytes in the middle of the log as damage, even if a power failure can explain the
-    /// loss. This rule applies to a metadata log without a manifest, because nothing shows which part of that log was
-    /// synced.
+    /// True if recovery treats lost bytes in the middle of the log as damage, even if a power failure could have caused
+    /// the loss. The value is true for a metadata log that has no manifest, because only the manifest shows which part
+    /// of that log was synced.
     private var distrustsHoles: Bool { head == nil && evidence.policy == .endAtAnyDamage }
 
     private func examineSegments() -> [SegmentExamination] {
         var files: [(base: Offset, size: Int?)] = evidence.files.map { ($0.baseOffset, $0.size) }
-        // An empty last segment needs no file, so add the segment if only the manifest lists it.
+        // An empty last segment may have no file. If the manifest lists such a segment and its file does not exist, add
+        // the segment to `files` without a size.
         if let end = head?.syncedPoint, end == LogPoint(startOf: end.segment),
             !files.contains(where: { $0.base == end.segment })
         {
@@ -71,8 +73,9 @@ public struct RecoveryPlanner: Sendable {
             let isClaimed = claimed.end.position > 0
             let isAdopted = !isClaimed && isAdopted(base)
             let matches = isAdopted || claimed.end.position == size ?? 0
-            // Skip reading a segment only if the shutdown was clean or the segment ends below the recovery point. If
-            // the segment ends exactly at the recovery point, its indexes may have been written after the checkpoint.
+            // Skip reading a segment only if the shutdown was clean or the segment ends below the recovery point. A
+            // segment that ends exactly at the recovery point must be read, because its indexes may have been written
+            // after the checkpoint.
             let isCheckpointed = isClean || next.map { $0 < recoveryPoint } == true
             return SegmentExamination(
                 baseOffset: base, fileSize: size, nextSegment: next, claims: claimed,
@@ -102,10 +105,10 @@ public struct RecoveryPlanner: Sendable {
     // MARK: Planning
 
     /// Returns the offset below which the log loader must remove all segments before it calls `plan`, or nil if no
-    /// segment must be removed. The manifest's body must be valid.
+    /// segment must be removed. Call this method only if the manifest's body, which lists the older segments, is valid.
     ///
-    /// A crash can bring back old segments that the log had already deleted, and that the manifest therefore no longer
-    /// lists. These segments may never have been synced, so recovery keeps them only if they are complete.
+    /// After a crash, old segments that the log had already deleted can reappear. The manifest no longer lists these
+    /// segments. They may never have been synced, so recovery keeps them only if they are complete.
     ///
     /// - Parameter scans: The result of each of the `examinations`.
     public func endOfIncompleteLeftovers(_ scans: [SegmentScan]) -> Offset? {
@@ -162,8 +165,8 @@ public struct RecoveryPlanner: Sendable {
         let end = plan.truncationPoint ?? scans.last?.end ?? LogPoint(startOf: .zero)
         let later = examinations.count { $0.baseOffset > end.segment && $0.fileSize ?? 0 > 0 }
         let last = examinations.last { $0.baseOffset == end.segment }
-        // Permit the removal of a corrupt last batch, as for a torn write, unless there is evidence that the batch was
-        // synced.
+        // Allow recovery to remove a corrupt last batch in the same way as it removes a torn write, unless there is
+        // evidence that the batch was synced.
         if later == 0, loss.provenEnd <= end.offset, last?.fileSize != nil, try !hasValidBatch(end)
         {
             return nil
@@ -174,8 +177,8 @@ public struct RecoveryPlanner: Sendable {
         return .corruption(at: end)
     }
 
-    /// Returns the reasons why the log may have lost records although it shows no damage, such as a lost manifest. An
-    /// election must not prefer such a log to the other replicas.
+    /// Returns the reasons why the log may have lost records although the log shows no damage. One such reason is a
+    /// lost manifest. A leader election must not prefer such a log to the logs of the other replicas.
     private func doubts(about plan: RecoveryPlan) -> [RecoveryBranch] {
         guard let head else {
             // Without a manifest, the log start offset comes from the checkpoint file, which may be outdated unless the
@@ -205,18 +208,18 @@ public struct RecoveryPlanner: Sendable {
     private func planStart(before first: SegmentExamination, _ plan: inout RecoveryPlan) {
         let start = min(claimedRanges.first?.lowerBound ?? first.baseOffset, first.baseOffset)
         guard let lost = firstLostOffset(in: start..<first.baseOffset) else {
-            // Without the manifest, the offsets between the checkpointed log start offset and the first segment are
-            // ambiguous. Segments may be lost, or the checkpoint may be outdated: Apache Kafka does not checkpoint a
-            // log start offset that equals the base offset of the first segment.
+            // If the manifest is lost, a gap between the checkpointed log start offset and the first segment has two
+            // possible causes. Either segments were lost, or the checkpoint is outdated, because Apache Kafka does not
+            // checkpoint a log start offset that equals the base offset of the first segment.
             if evidence.isManifestLost, evidence.startOffset < first.baseOffset {
                 plan.addUnconfirmed(evidence.startOffset..<first.baseOffset)
             }
             return
         }
         if first.fileSize == nil || evidence.policy == .endAtAnyDamage {
-            // If no segment file remains, the log ends at the first lost offset. If only the first segments of a
-            // metadata log are missing, no action is needed here, because Raft itself detects a gap between its
-            // snapshot and its log.
+            // If no segment file remains, truncate the log at the first lost offset. If only the first segments of a
+            // metadata log are missing, recovery takes no action, because Raft itself detects a gap between the
+            // metadata snapshot and the log.
             if first.fileSize == nil {
                 truncate(at: LogPoint(startOf: lost), .missingRangeCut, &plan)
             }
@@ -248,8 +251,8 @@ public struct RecoveryPlanner: Sendable {
         }
         let gap = scan.end.offset..<next
         if let lost = lostOffset(in: gap, after: scan) {
-            // If the next segment starts above every offset that is known to have been durable, a power failure can
-            // explain the gap. The log then ends before the gap.
+            // If the next segment starts above every offset that is known to have been durable, a power failure may
+            // have caused the offset gap before that segment. In that case, truncate the log before the gap.
             guard next <= provenEnd else {
                 truncate(at: scan.end, isCorrupt ? .corruptionCut : .holeCut, &plan)
                 return isCorrupt || distrustsHoles

@@ -3,21 +3,22 @@ public import Model
 internal import Records
 
 /// A comparison with another replica that determines whether a log's offset gaps come from compaction or from lost
-/// segments (docs/design/storage.md). A gap that compaction cannot explain is a lost segment.
+/// segments (docs/design/storage.md). If compaction cannot have caused a gap, the gap is a lost segment.
 ///
-/// Replicas compact independently, so a record that only the other replica has is not yet evidence of a loss. The
-/// comparison therefore tracks the records that the other replica has in the gaps, and then reads the rest of that
-/// replica's log. If no later record replaces a tracked record (`LatestValues`), compaction cannot have removed the
-/// tracked record, so the local log has lost it.
+/// Replicas compact independently, so a record that only the other replica has does not prove a loss. The comparison
+/// therefore collects the records that the other replica has in the gaps (`LatestValues`), and then reads the rest of
+/// that replica's log. If no later record with the same key replaces a collected record, compaction cannot have removed
+/// the collected record, so the local log has lost it.
 public struct GapComparison: Sendable {
-    /// The maximum number of keys that the comparison holds. Further keys are not examined.
+    /// The maximum number of record keys that the comparison keeps in memory. The comparison does not examine the keys
+    /// that exceed this limit.
     static let keysMax = 1 << 18
 
     private let gaps: [Range<Offset>]
     private let isCompacted: Bool
     private let committedEnd: Offset
-    /// The records that the other replica has in the local log's offset gaps, and that no later record with the same
-    /// key has replaced so far.
+    /// The records that the other replica has in the local log's offset gaps. A record is removed from this collection
+    /// when the comparison finds a later record with the same key.
     private var missing = LatestValues()
     /// The offset up to which the other replica's batches have been processed.
     private var position = Offset.zero
@@ -26,10 +27,11 @@ public struct GapComparison: Sendable {
 
     /// Creates a comparison that has not read any batch yet.
     ///
-    /// - Parameter gaps: The offset gaps to examine, in ascending order. The other replica's log must start at or
-    ///   before the first gap.
+    /// - Parameter gaps: The offset gaps of the local log to examine, in ascending order. The other replica's log must
+    ///   start at or before the first gap.
     /// - Parameter isCompacted: True if the topic or the local log is known to be compacted.
-    /// - Parameter committedEnd: An offset above all committed records. The search for later records ends there.
+    /// - Parameter committedEnd: An offset above all committed records. The comparison reads up to this offset when it
+    ///   searches for later records with the same keys as the records in the gaps.
     public init(gaps: [Range<Offset>], isCompacted: Bool, committedEnd: Offset) {
         self.gaps = gaps
         self.isCompacted = isCompacted
@@ -43,8 +45,8 @@ public struct GapComparison: Sendable {
         return gaps.first { $0.upperBound > position }.map { max($0.lowerBound, position) }
     }
 
-    /// Processes the records that the other replica has returned for `nextOffset`. Returns false if the records contain
-    /// no new batch, or if a batch is corrupt.
+    /// Processes the records that were fetched from the other replica, starting at `nextOffset`. Returns false if the
+    /// records contain no batch that has not been processed before, or if a batch is corrupt.
     public mutating func process(_ records: SharedBytes) -> Bool {
         guard let requested = nextOffset else { return true }
         var batches = RecordBatchSequence(records)

@@ -7,8 +7,8 @@ package struct InputRecord: Hashable, Sendable {
     package var timestamp: Int64
     package var key: [UInt8]?
     package var value: [UInt8]?
-    // The compiler specializes generic code only if the module of this property's type is imported publicly.
-    // `@usableFromInline` keeps that import public (docs/design/streams.md).
+    // `@usableFromInline` forces the import of the module that defines `RecordHeader` to stay public. Without a public
+    // import, the Swift compiler would not specialize this module's generic code (docs/design/streams.md).
     @usableFromInline package var headers: [RecordHeader]
 
     package init(

@@ -5,7 +5,8 @@ package import StreamsCore
 ///
 /// The topology of a streams group can neither contain regular expressions nor change while the group has members. The
 /// group's topology therefore lists a fixed set of source topics, the *declared* topics, which determine the number of
-/// tasks. The tasks also read every other matching topic whose partitions fit these tasks.
+/// tasks. The tasks also read every other topic that matches a regular expression, provided that the topic's partitions
+/// can be assigned to the existing tasks.
 package struct SourceTopicResolver {
     /// Sorted topic names by sub-topology ID.
     package typealias Topics = [Int: [String]]

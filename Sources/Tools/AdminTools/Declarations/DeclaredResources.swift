@@ -8,7 +8,8 @@ package import ToolKit
 /// validate, obtain the user's confirmation, execute and verify. `martlet apply` and `martlet up --apply` use this
 /// type.
 package struct DeclaredResources: Sendable {
-    /// The exit code of a dry run whose plan has changes. An error has the exit code 1.
+    /// The exit code of a dry run that has found differences between the cluster and the resource files. A run that
+    /// fails with an error exits with 1 instead.
     static let driftExitCode: Int32 = 2
     /// The maximum number of times that the tool reads the cluster to verify the applied changes, and the pause between
     /// two attempts.

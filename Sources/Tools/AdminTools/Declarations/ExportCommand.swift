@@ -24,7 +24,8 @@ package enum ExportCommand: Tool {
             throw .usage("--only takes topics or users.")
         }
         var observer = try await ClusterObserver(try await host.admin(arguments))
-        // The brokers create and configure their internal topics, whose names start with two underscores.
+        // Do not export internal topics, whose names start with two underscores. The brokers create and configure these
+        // topics themselves.
         if only != "users" { try await observer.readTopics { !$0.hasPrefix("__") } }
         if only != "topics" { try await observer.readUsers() }
         let writer = StrimziWriter(

@@ -10,7 +10,8 @@ package import ToolKit
 package enum ClusterMirrorsCommand: Tool {
     package static let name = "cluster-mirrors"
     package static let summary = "Mirror the topics of another cluster, and fail over to them."
-    /// Empty, because no Kafka release contains the script that KIP-1279 proposes.
+    /// The names of the Kafka scripts that this tool replaces. The list is empty, because no Kafka release contains the
+    /// script that KIP-1279 proposes.
     package static let scripts: [String] = []
     package static let flags = [
         Flag.bootstrapServer, Flag.commandConfig, Flag.timeout,
@@ -58,11 +59,12 @@ package enum ClusterMirrorsCommand: Tool {
         "resume": .resume, "stop": .stop, "switch": .switchOver, "list": .describe,
         "describe": .describe,
     ]
-    /// The default time limit of a command. The limit must be long enough for an open transaction to time out.
+    /// The default time limit of a command. A planned failover (`--switch`) waits for the source cluster's open
+    /// transactions, so the limit must be long enough for such a transaction to time out.
     private static let defaultTimeoutMs: Int64 = 120_000
-    /// The minimum timeout of each request during a planned switch to the destination cluster. `--timeout-ms` limits
-    /// how long the source's producers are blocked, and a low value must not also fail the request that cancels the
-    /// switch.
+    /// The minimum timeout of each request during a planned failover (`--switch`). A user may choose a low
+    /// `--timeout-ms` to limit how long the source cluster's producers are blocked. Without this minimum, the request
+    /// that cancels the failover after that time could time out too.
     private static let switchRequestTimeoutMin = Duration.seconds(60)
 
     package static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure)

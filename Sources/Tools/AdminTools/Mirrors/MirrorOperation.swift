@@ -34,8 +34,8 @@ struct MirrorOperation {
         // failover removes are no longer available.
         let isFailover = action == .stop || action == .switchOver
         let before = isFailover ? try await describe()?.mirrors.first : nil
-        // A planned switch to the destination cluster makes the source topics read-only. Print a preview first, because
-        // the preview contains the commands that make these topics writable again.
+        // A planned failover makes the source cluster's topics read-only. Print a preview first, so that the user has
+        // the commands that make these topics writable again.
         if action == .switchOver {
             var preview = command
             preview.isDryRun = true
@@ -183,8 +183,9 @@ struct MirrorOperation {
         }
     }
 
-    /// Waits up to `quietPeriod` until the resumed topics are being copied from the source cluster again, or until a
-    /// topic has failed again. Returns the topics, and prints a warning for each topic that is not being copied yet.
+    /// Waits up to `quietPeriod` until the mirror copies the `resumed` topics from the source cluster again, or until
+    /// the mirroring of a topic has failed again. Returns the current state of these topics. After a timeout, prints a
+    /// warning for each topic that is not being copied yet.
     private func waitForSource(of resumed: [Topic]) async throws(ToolFailure) -> [Topic] {
         let (start, names) = (await admin.wallTime(), Set(resumed.map(\.name)))
         while true {
@@ -225,8 +226,8 @@ struct MirrorOperation {
         }
     }
 
-    /// Waits until `isFinal` accepts the phase of each selected topic, and all live brokers have applied that state of
-    /// the mirror. Returns the selected topics.
+    /// Waits until each topic that the command has selected is in a mirror phase for which `isFinal` returns true. Then
+    /// waits until all live brokers have applied that change to their metadata. Returns the selected topics.
     private func wait(
         for result: ClusterMirrorResult, until isFinal: (MirrorPhase) -> Bool = { _ in true }
     )

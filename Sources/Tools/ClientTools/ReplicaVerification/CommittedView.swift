@@ -28,7 +28,7 @@ struct CommittedView {
         values = LatestValues(keyHashes: keyHashes)
     }
 
-    /// The number of keys, open transactions and uncommitted records that this value holds in memory.
+    /// The total number of keys, open transactions and uncommitted records that this view of a replica holds in memory.
     var count: Int { values.count + openTransactions.count }
 
     /// Applies the replica's next batch.
@@ -50,8 +50,8 @@ struct CommittedView {
         }
     }
 
-    /// Returns the differences from the view of the replica `other`. The result has each key's latest value and each
-    /// open transaction that only this replica has.
+    /// Compares this replica's view with the view `other` of another replica. Returns the latest values of keys and the
+    /// open transactions that this view has and `other` lacks.
     func mismatches(with other: CommittedView) -> [Mismatch] {
         let offsets = values.offsets(missingFrom: other.values)
         let transactions = openTransactions.filter { other.openTransactions[$0] != $1 }

@@ -10,7 +10,8 @@ internal import ToolKit
 /// A deletion or a compaction that is in progress also makes the replicas differ. Each check therefore reports only a
 /// difference that a second pass finds again.
 extension ReplicaVerification {
-    /// The maximum number of keys in memory for one replica. The tool reads a log with more keys in several passes.
+    /// The maximum number of record keys that the tool holds in memory for one replica. If a log has more keys, the
+    /// tool reads the log in several passes.
     private static let keysMax = 4_000_000
 
     /// A record that a `read_committed` consumer would see on `replica`, but not on `other`.
@@ -95,9 +96,9 @@ extension ReplicaVerification {
                     throw ReadFailure(replica: replica, cause: cause)
                 }
             }
-            // If the view holds too many entries, return nil so that the caller splits the range of key hashes. A very
-            // small range is not split further, because its entries may be open transactions, whose number does not
-            // depend on the range.
+            // If the view holds too many entries, return nil so that the caller splits the range of key hashes. Do not
+            // split a range that is already very small. Its entries may be open transactions, and a smaller range would
+            // not reduce their number.
             if view.count > Self.keysMax, hashes.upperBound - hashes.lowerBound > 1 << 48 {
                 return nil
             }

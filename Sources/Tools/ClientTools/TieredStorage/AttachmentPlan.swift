@@ -61,8 +61,8 @@ struct AttachmentPlan {
 
 extension Bucket {
     /// Reads the leader epochs and the producer state of each partition's last remote segment, and returns one message
-    /// for each partition in which that data is damaged. Such a partition would never get a leader. This method
-    /// downloads no records.
+    /// for each partition in which that data is damaged. If the topic were recreated from the bucket, such a partition
+    /// would never get a leader. This method downloads no records.
     func findDamageInLastSegments(of topic: StoredTopic) async throws(ToolFailure) -> [String] {
         var damage: [String] = []
         for (_, segments) in topic.partitions(where: { !$0.listed.isDeleted }) {

@@ -9,16 +9,18 @@ internal import ToolKit
 /// The step of `martlet tiered-storage take-over` that protects this cluster's records from the segments that the
 /// bucket's former owner has uploaded (docs/design/tiered-storage.md).
 ///
-/// Two clusters that continue the same state of a bucket can use the same offsets and leader epochs for different
-/// records. A restarted leader would mistake the other cluster's segments for its own lost uploads.
+/// If two clusters have both continued a topic from the same remote segments, they can have different records at the
+/// same offsets and leader epochs. Without this step, a restarted leader would mistake the other cluster's segments for
+/// its own uploads that are missing from the remote log metadata.
 struct ForeignSegments {
     let bucket: Bucket
     let admin: Admin
     let client: ClientConfiguration
     let host: ToolContext
 
-    /// Marks a segment in the bucket as belonging to another cluster if this cluster's remote log metadata lacks the
-    /// segment and the segment could replace this cluster's records. The bucket's former owner must already be fenced.
+    /// Finds the segments in the bucket that this cluster's remote log metadata lacks and that could replace this
+    /// cluster's records. Marks these segments in the remote log metadata as belonging to another cluster. The bucket's
+    /// former owner must already be fenced.
     func record() async throws(ToolFailure) {
         let topics = try await requireSuccess(await admin.listTopics())
         guard topics.contains(where: { $0.name == RemoteLogMetadataTopic.name }) else { return }

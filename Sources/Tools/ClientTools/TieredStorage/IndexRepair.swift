@@ -29,14 +29,14 @@ struct IndexRepair {
         return inventory.segments.filter { !indexed.contains($0.name.segmentID) }
     }
 
-    /// Returns the segments that the repair adds to the remote log metadata, chosen among the segments that the
-    /// metadata lacks (`unindexed`). The result has two kinds of segments:
+    /// Selects the segments that the repair adds to the remote log metadata. The candidates (`unindexed`) are in the
+    /// bucket but not in the metadata. The result has two kinds of segments:
     ///
-    /// - Live segments that cover missing offsets in `gaps`.
-    /// - Segments that are marked as deleted and overlap no gap, so that the brokers complete their deletion.
+    /// - Segments that are not marked as deleted and overlap `gaps`, the offset ranges that the metadata lacks.
+    /// - Segments that are marked as deleted and overlap no gap. The brokers then complete their deletion.
     ///
-    /// The other live segments are not needed, because their records are in the leader's local log or below the log
-    /// start offset.
+    /// A segment that is not marked as deleted and overlaps no gap is not needed, because its records are in the
+    /// leader's local log or below the log start offset.
     static func selected(among unindexed: [StoredTopic.Segment], gaps: [Range<Offset>])
         -> [StoredTopic.Segment]
     {

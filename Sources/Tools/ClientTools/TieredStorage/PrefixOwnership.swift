@@ -11,8 +11,9 @@ internal import ToolKit
 /// The operations with which a tool reads and changes which cluster owns a key prefix in the tiered storage bucket
 /// (docs/design/tiered-storage.md).
 struct PrefixOwnership {
-    /// How long the tool waits after a takeover before it checks the ownership again. During this time, a write that
-    /// the bucket's former owner has already sent can reach the object store.
+    /// How long the tool waits after it has taken over the bucket, before it checks that the takeover is still in
+    /// effect. The bucket's former owner may have a write in flight that undoes the takeover, and the wait lets that
+    /// write arrive first.
     private static let settlingTime = Duration.seconds(2)
     private static let attemptsMax = 3
     private static let allBrokers = ConfigResource(.broker, "")

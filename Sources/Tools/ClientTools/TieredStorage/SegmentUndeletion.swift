@@ -12,7 +12,8 @@ internal import ToolKit
 /// Recovers deleted remote segments that are still in their grace period, by copying their objects to the keys of a new
 /// topic (docs/design/tiered-storage.md).
 struct SegmentUndeletion {
-    /// The source of an upload that copies an object, by downloading it piece by piece from another key.
+    /// The content for an upload that copies an object within the bucket. The content is downloaded piece by piece from
+    /// the original object while the upload runs.
     private final class DownloadedContent: ObjectContent {
         private static let pieceBytes: Int64 = 8 << 20
 
@@ -52,8 +53,9 @@ struct SegmentUndeletion {
     let bucket: Bucket
     let entropy: any RandomSource
 
-    /// Some transactions may still be open at the end of the deleted segment `last`. Returns the following segments up
-    /// to the last commit or abort marker of these transactions, or nil if the bucket lacks such a marker.
+    /// Returns the further segments that are needed to end the transactions that are still open at the end of the
+    /// deleted segment `last`. These are the segments after `last`, up to the last commit or abort marker of these
+    /// transactions. Returns nil if the bucket lacks such a marker.
     ///
     /// - Parameter listed: The segments of the same partition that are not deleted, in ascending order.
     func segmentsWithMarkers(after last: StoredTopic.Segment, among listed: [ListedSegment])

@@ -3,10 +3,11 @@ internal import Ports
 internal import RemoteLogMetadata
 internal import RemoteStorage
 
-/// The classification of a bucket's objects by `martlet sweep` (docs/design/tiered-storage.md).
+/// The plan of `martlet sweep`, which classifies a bucket's objects to find the orphaned objects that can be deleted
+/// (docs/design/tiered-storage.md).
 ///
-/// The tool treats an object as orphaned only if the object's segment appears in this cluster's remote log metadata, so
-/// the objects of another cluster are never deleted.
+/// An object counts as orphaned only if this cluster's remote log metadata lists the object's segment as deleted. The
+/// objects of another cluster are therefore never deleted.
 ///
 /// The objects of an upload in progress are not deleted either. A broker adds a segment to the metadata before it
 /// uploads the segment's objects, and the tool reads the metadata after it has listed the objects. The tool therefore

@@ -61,7 +61,8 @@ package enum TieredStorageCommand: Tool {
         return isComplete ? ExitCode.success : ExitCode.failure
     }
 
-    /// Rejects a missing flag, and a flag that the action would ignore.
+    /// Throws if a flag that the subcommand `action` requires is missing, or if the user has passed a flag that the
+    /// subcommand would ignore.
     private static func checkFlags(_ arguments: Arguments, of action: String) throws(ToolFailure) {
         let layout = ["partitions", "replication-factor"]
         let ignored = ["repair": layout, "take-over": layout + ["topic", "topic-id", "dry-run"]]
@@ -124,12 +125,12 @@ package enum TieredStorageCommand: Tool {
             return inventory
         }
 
-        /// Reads the segment manifests of the topics that the user has selected. Omits conflicting segments, which have
-        /// different records at the same offset and leader epoch.
+        /// Reads the segment manifests of the topics that the user has selected. The result omits segments that
+        /// conflict. Two segments conflict if they have different records at the same offset and leader epoch.
         ///
         /// - Parameters:
         ///   - areDeleted: True to look for conflicts among the segments that are marked as deleted. False to look
-        ///     among the other segments.
+        ///     among the segments that are not marked as deleted.
         ///   - catalog: The remote log metadata, whose segments take precedence in a conflict.
         private func readSelectedTopics(
             of segments: [ListedSegment], areDeleted: Bool = false,
@@ -238,8 +239,8 @@ package enum TieredStorageCommand: Tool {
                     "This cluster owns \(bucket.manager.store.url), so it cannot attach it read-only. Use --as-owner."
                 )
             }
-            // Keep the bucket read-only for now. Ownership is taken over last, so that the former owner keeps the
-            // bucket if a topic cannot be recreated.
+            // Make the bucket read-only for this cluster while the topics are recreated. This cluster takes over the
+            // bucket only afterwards, so that the former owner keeps the bucket if a topic cannot be recreated.
             if !isOwner { try await ownership.makeReadOnly() }
             do throws(ToolFailure) {
                 try await create(plan.attachments)

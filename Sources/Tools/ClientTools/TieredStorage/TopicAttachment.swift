@@ -8,12 +8,12 @@ internal import ToolKit
 internal import Wire
 internal import WireMessages
 
-/// Creates a topic on top of its existing segments in a tiered storage bucket (docs/design/tiered-storage.md). The
-/// partitions' leaders then add these segments to the remote log metadata themselves.
+/// Recreates a topic whose remote segments still exist in a tiered storage bucket (docs/design/tiered-storage.md). The
+/// leaders of the new topic's partitions then find these segments and add them to the remote log metadata.
 struct TopicAttachment {
     /// The amount by which the recreated topic's first leader epoch exceeds the last leader epoch in the bucket. The
-    /// cluster that formerly owned the bucket may still be running. The large gap keeps that cluster from reaching the
-    /// leader epochs of this cluster's records.
+    /// cluster that formerly owned the bucket may still be running and electing leaders. The large gap ensures that the
+    /// two clusters do not use the same leader epochs for their new records.
     private static let epochGap: Int32 = 100_000
     private static let indexingTimeout = Duration.minutes(10)
     private static let pollInterval = Duration.milliseconds(200)
@@ -57,7 +57,7 @@ struct TopicAttachment {
         }
     }
 
-    /// One line for each partition that has segments.
+    /// One line of output for each partition that has remote segments, with the offset range of these segments.
     var summary: [String] {
         partitions.map {
             "\(name)-\($0.number): offsets \($0.offsets.lowerBound.rawValue) to \($0.offsets.upperBound.rawValue - 1)"
@@ -96,8 +96,8 @@ struct TopicAttachment {
         }
     }
 
-    /// Waits until the leader of each partition has discovered the remote segments, so that its log ends after the last
-    /// segment.
+    /// Waits until the leader of each partition has discovered the partition's remote segments, and has started its
+    /// local log after the last of these segments.
     func waitUntilReadable(using admin: Admin) async throws(ToolFailure) {
         let deadline = SystemClock.monotonic() + Self.indexingTimeout
         var waiting = Dictionary(

@@ -6,9 +6,9 @@ internal import ToolKit
 /// The configuration of a node in a container, derived from environment variables and mounted files
 /// (docs/design/tools-and-console.md).
 ///
-/// Variables take precedence over a mounted `server.properties`. Without a mounted file, every key that no variable
-/// sets gets a default with which a single node starts. Unlike in Apache's image, setting one variable does not discard
-/// the defaults of the other keys. A file without keys counts as no file.
+/// Environment variables take precedence over a mounted `server.properties`. If no file is mounted, the keys that no
+/// variable sets get defaults that are suitable for a single node. Unlike in Apache Kafka's container image, setting
+/// one variable does not discard the defaults of the other keys. An empty file is treated like a missing file.
 struct ContainerConfiguration {
     let environment: ContainerEnvironment
     let host: ContainerHost

@@ -5,10 +5,13 @@ internal import Ports
 internal import Settings
 internal import ToolKit
 
-/// A startup check that a broker is the only broker of its ZooKeeper ensemble (docs/design/tools-and-console.md).
+/// A startup check for a container that is configured for ZooKeeper, and that Martlet runs as a single-node KRaft
+/// cluster instead. The check verifies that no second broker was meant to join the same cluster
+/// (docs/design/tools-and-console.md).
 ///
 /// A container cannot see the other services of its compose file. However, brokers that would form one Kafka cluster
-/// share a ZooKeeper ensemble. The first broker creates a znode there, and every other broker finds it and exits.
+/// share a ZooKeeper ensemble. The first broker creates a znode there, and every other broker finds the znode and
+/// exits.
 struct ZooKeeperSingleBrokerGuard: Hashable, Sendable {
     /// How long to wait for a ZooKeeper on another host that exists but does not respond yet.
     static let startupTimeout = Duration.seconds(20)

@@ -10,7 +10,7 @@ internal import TextFormats
 /// The collector of the data that only the production checklist of `martlet doctor` needs: the brokers' configs and the
 /// status of the backup.
 struct ProductionInspector: Sendable {
-    /// The timeout for the configs of a broker, and for the status of the backup.
+    /// The timeout of a request for a broker's configs, and of the request for the status of the backup.
     private static let responseTimeout = Duration.seconds(5)
 
     let client: ClientConfiguration

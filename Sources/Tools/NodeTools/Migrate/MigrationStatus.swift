@@ -107,7 +107,8 @@ struct MigrationStatus: Sendable {
         return lines + conclusion(for: id)
     }
 
-    /// Returns the reasons not to stop the node `id`, or any node if `id` is nil, followed by the verdict.
+    /// Returns the output lines that list the reasons against stopping the node `id`. The last line states whether the
+    /// node is safe to stop. If `id` is nil, the lines cover all nodes.
     func conclusion(for id: BrokerID?) -> [String] {
         let subject = id.map { "node \($0.rawValue)" }
         let sentence =

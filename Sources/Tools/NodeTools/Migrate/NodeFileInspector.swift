@@ -136,7 +136,8 @@ struct NodeFileInspector: Sendable {
         }
     }
 
-    /// Returns an error if a stopped Martlet node has records that are only in its journal, which Kafka does not read.
+    /// Returns an error finding if a stopped Martlet node has records that are only in its write-ahead journal and not
+    /// in its log segments. Apache Kafka does not read the journal, so it would lack these records.
     private func journalFinding(in directory: String, among directories: [String]) -> HealthFinding?
     {
         let fileSystem = host.fileSystem

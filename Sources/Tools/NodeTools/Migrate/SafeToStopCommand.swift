@@ -45,7 +45,7 @@ package enum SafeToStopCommand: Tool {
 
     /// Prints whether a node is safe to stop, and returns the exit code.
     ///
-    /// - Parameter namesImplementations: True to also print which nodes run Martlet and which run Apache Kafka.
+    /// - Parameter namesImplementations: True to also print, for each node, whether it runs Martlet or Apache Kafka.
     static func run(
         _ arguments: Arguments, on host: ToolContext, using observer: MigrationObserver,
         namesImplementations: Bool

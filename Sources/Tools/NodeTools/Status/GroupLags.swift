@@ -98,7 +98,8 @@ struct GroupLags: Sendable {
         }
     }
 
-    /// Returns the offsets of a broker's groups, and waits briefly for a coordinator that is loading or has moved.
+    /// Returns the committed offsets of the groups that the broker `node` coordinates. Retries for a short time if a
+    /// group coordinator is still loading or has moved.
     private static func loadedOffsets(at node: NodeDescription, _ probe: ClusterProbe) async
         -> GroupLags
     {

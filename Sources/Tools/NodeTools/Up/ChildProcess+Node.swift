@@ -10,7 +10,8 @@ extension ChildProcess {
         _ node: LocalClusterLayout.Node, program: String, overrides: [String],
         exited: @escaping @Sendable (Int32) -> Void
     ) async throws(Errno) -> ChildProcess {
-        // A shell redirects the output to the node's log and then executes the server.
+        // The node is started through a shell script, which redirects the output to the node's server log file and then
+        // executes the server.
         let script =
             "export \(UpCommand.supervisorVariable)=\(HostProcess.id); "
             + "log=$1; shift; exec \"$@\" >>\"$log\" 2>&1 </dev/null"

@@ -30,7 +30,8 @@ struct LocalClusterAccess: Sendable {
     private var file: String?
 
     /// Derives the client's security settings, and writes them to `client.properties` in the cluster's directory. If
-    /// the credentials are the user's own (from `--override`), the file is written only in a temporary directory.
+    /// the user has supplied the credentials with `--override`, the file is written only for a test fixture
+    /// (`--fixture`), whose directory is temporary.
     init(_ plan: LocalClusterLayout, overrides: [String], on host: ToolContext) throws(ToolFailure)
     {
         var nodeProperties = try host.properties(ofFile: plan.nodes[0].configuration)
@@ -41,8 +42,8 @@ struct LocalClusterAccess: Sendable {
                 try JavaOptions.applyJAASFile(try ConfigVariableResolver.resolve(nodeProperties)),
                 hostName: LocalHost.canonicalName)
         } catch {
-            // Ignore the invalid configuration here. The node rejects it at startup, and `martlet up` reports that
-            // failure.
+            // Do not report the invalid node configuration from this initializer. The node rejects the configuration at
+            // startup, and `martlet up` then reports that failure.
             return
         }
         properties = Self.clientProperties(of: node)

@@ -5,7 +5,8 @@ internal import ToolKit
 
 /// The output of `martlet up --fixture`, which `docs/test-fixtures.md` describes.
 extension LocalClusterLayout {
-    /// The number of lines of each node's log that a failed start prints.
+    /// The number of lines from the end of each node's server log that `martlet up --fixture` prints if the cluster
+    /// fails to start.
     private static let logTailLines = 20
 
     /// Returns the JSON document with the addresses and the files of the cluster.

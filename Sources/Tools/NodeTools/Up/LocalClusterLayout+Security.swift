@@ -13,7 +13,7 @@ extension LocalClusterLayout {
     struct GeneratedCredentials {
         /// The lines to append to each node's configuration file.
         var settings = ""
-        /// The credentials to store when the nodes are formatted.
+        /// The SCRAM credentials that are written to the cluster metadata when the nodes' storage is formatted.
         var scramCredentials: [UserScramCredentialRecord] = []
     }
 

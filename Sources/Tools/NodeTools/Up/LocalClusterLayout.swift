@@ -152,8 +152,8 @@ struct LocalClusterLayout: Sendable {
             + (security == .plaintext ? "" : "security.protocol=\(security.name)\n")
     }
 
-    /// Throws if the cluster's directory was created with other nodes, sites, ports or security, because the stored
-    /// voter sets and configuration files depend on these values.
+    /// Throws if the cluster in the directory was created with a different number of nodes or sites, base port or
+    /// security protocol than this layout has. The stored voter sets and configuration files depend on these values.
     func checkMarkerFile(_ host: ToolContext) throws(ToolFailure) {
         guard host.fileSystem.exists(markerPath) else { return }
         let properties = try host.properties(ofFile: markerPath)

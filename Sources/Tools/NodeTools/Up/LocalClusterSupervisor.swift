@@ -81,8 +81,8 @@ struct LocalClusterSupervisor {
     }
 
     /// Runs the local cluster until the user stops it or all nodes have exited on their own. A node that the user
-    /// killed does not count as having exited on its own. A test fixture outlives its nodes, so that the test can read
-    /// their logs.
+    /// killed does not count as having exited on its own. With `--fixture`, this method keeps running after the nodes
+    /// have exited, so that the test can still read their server logs.
     mutating func run() async -> Int32 {
         let feed = events.continuation
         InterruptHandler.onSignal { feed.yield(.interrupted) }
@@ -217,7 +217,7 @@ struct LocalClusterSupervisor {
         nodes[node.id] = .killing
     }
 
-    /// Restarts these nodes if all of them have exited, and otherwise kills them.
+    /// Restarts the `selected` nodes if all of them have exited. Otherwise kills the `selected` nodes.
     private mutating func toggle(_ selected: [LocalClusterLayout.Node]) async throws(ToolFailure) {
         let haveExited = selected.allSatisfy {
             if case .exited = nodes[$0.id] { true } else { false }
@@ -250,8 +250,8 @@ struct LocalClusterSupervisor {
     private mutating func exited(_ node: LocalClusterLayout.Node, code: Int32) {
         let wasKilledHere = if case .killing = nodes[node.id] { true } else { false }
         nodes[node.id] = .exited(code: code)
-        // An exit by SIGKILL normally is not a failure, because a user may kill a node from another terminal. In a test
-        // fixture, however, a SIGKILL that this process has not sent counts as a crash.
+        // An exit by SIGKILL is normally not a failure, because a user may kill a node from another terminal. With
+        // `--fixture`, however, a SIGKILL counts as a crash unless this supervisor has sent the signal.
         let isKilled = code == Self.killedCode && (wasKilledHere || !isStopping && !plan.isFixture)
         if code != 0, !isKilled {
             exitCode = ExitCode.failure

@@ -27,8 +27,9 @@ struct LocalMirror {
         self.access = access
     }
 
-    /// Creates the mirror when the two local clusters start for the first time, and returns the lines to print. A later
-    /// start changes nothing, because the user may have failed over or deleted the mirror.
+    /// Creates the mirror when the two local clusters start for the first time, and returns the lines to print. On
+    /// later starts, this method leaves the mirror unchanged, because the user may have failed over or deleted the
+    /// mirror.
     func create(on host: ToolContext, _ runtime: ClientRuntime) async throws(ToolFailure)
         -> [String]
     {

@@ -26,7 +26,8 @@ enum NodeControlRequest: String, CaseIterable, Sendable {
         "\(Self.quoted(program)) up --dir \(Self.quoted(directory)) --\(rawValue) \(node)"
     }
 
-    /// Submits the request for all of these nodes at once, and waits until the supervisor has carried it out.
+    /// Submits this request for all nodes in `ids` at once, and waits until the supervising `martlet up` process has
+    /// carried out the request.
     func submit(nodes ids: [Int32], in directory: String, on host: ToolContext)
         async throws(ToolFailure)
     {

@@ -19,7 +19,7 @@ final class PortReservations {
         }
     }
 
-    /// Reserves the ports of all nodes, so that a conflict is reported before any file is written.
+    /// Reserves the ports of all nodes, so that `martlet up` detects a port that is in use before it writes any file.
     func reservePorts(of plan: LocalClusterLayout) throws(ToolFailure) {
         for node in plan.nodes {
             for (host, port) in [

@@ -73,8 +73,8 @@ struct AcceptLossCommand {
         }
     }
 
-    /// Brings the files of the log directory `changed` into a state in which Apache Kafka can start on them again. If
-    /// that fails, this method prints the reason. Martlet can start in either case.
+    /// Makes the log directory `changed`, which this command has modified, ready for Apache Kafka again. If that fails,
+    /// this method prints the reason. Martlet can start on the directory in either case.
     private func handOver(_ changed: LogDirectory, among directories: RecoveryDirectories) {
         let logDirectories = directories.locked.filter { node.logDirectories.contains($0.path) }
         var handOver = OfflineHandOver(

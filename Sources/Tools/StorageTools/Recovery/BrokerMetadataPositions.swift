@@ -24,8 +24,9 @@ struct BrokerMetadataPositions {
     /// Returns the brokers that have applied newer metadata than the metadata log from which the quorum is recovered.
     /// That log ends at `end`. The broker with the newest metadata comes first.
     ///
-    /// A broker with a later epoch counts as newer even if its offset is lower. A broker applies only committed
-    /// records, so in that case the log ends with uncommitted records that a later leader has replaced.
+    /// A broker with a later epoch counts as newer even if its offset is below `end`. A broker applies only committed
+    /// records. Its later epoch therefore shows that the last records of the metadata log were never committed, and
+    /// that a later leader has replaced them.
     func newer(than end: OffsetAndEpoch) -> [(broker: BrokerID, end: OffsetAndEpoch)] {
         ends.filter { $0.value.epoch > end.epoch || $0.value.offset > end.offset }
             .sorted { ($0.value.offset, $1.key) > ($1.value.offset, $0.key) }

@@ -87,8 +87,8 @@ struct BrokerMetadataProbe {
         return Target(broker: broker, client: client)
     }
 
-    /// Queries `targets`, and records their metadata offsets in `positions`. Returns the brokers that the responses
-    /// list at addresses that have not been queried yet.
+    /// Queries the brokers in `targets`, and stores their metadata offsets in `positions`. The responses list further
+    /// brokers. Returns the listed brokers whose addresses have not been queried yet.
     private func probe(
         _ targets: [Target], _ runtime: ClientRuntime, into positions: inout BrokerMetadataPositions
     ) async -> [Target] {

@@ -75,8 +75,8 @@ struct QuorumRecoveryPlan {
         }
     }
 
-    /// Throws if a running broker has applied newer metadata than the copy of the metadata log from which the quorum
-    /// would be recovered.
+    /// Throws if a running broker has newer metadata than the metadata log that was chosen as the source of the quorum
+    /// recovery.
     func checkSourceIsNewest() throws(ToolFailure) {
         guard let newest = brokerPositions.newer(than: source.position).first else { return }
         let id = newest.broker.rawValue

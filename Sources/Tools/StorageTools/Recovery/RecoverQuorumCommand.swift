@@ -103,7 +103,8 @@ struct RecoverQuorumCommand {
         }
     }
 
-    /// Queries the offset and the epoch of the metadata that each of the other brokers has applied.
+    /// Queries each registered broker except this node for the offset and the epoch up to which the broker has applied
+    /// the metadata log.
     private func probeBrokers(
         in image: MetadataImage, clusterID: String
     ) async throws(ToolFailure) -> BrokerMetadataPositions {

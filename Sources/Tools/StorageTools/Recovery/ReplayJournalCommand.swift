@@ -84,8 +84,9 @@ struct ReplayJournalCommand {
 }
 
 extension OfflineHandOver {
-    /// Creates the procedure that makes `directories` ready for Apache Kafka. They are the readable log directories of
-    /// `node`, and must be locked. The procedure prints each removal of records.
+    /// Creates the procedure that makes log directories ready for Apache Kafka. Whenever the procedure removes records,
+    /// it prints a line about the removal. `directories` are the readable log directories of `node`, and must be
+    /// locked.
     init(
         of directories: [(directory: LogDirectory, id: DirectoryID)], _ node: NodeConfiguration,
         _ host: ToolContext

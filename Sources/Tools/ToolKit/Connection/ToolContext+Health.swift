@@ -72,8 +72,8 @@ extension ToolContext {
         do {
             try await diagnosticAdmin(configuration, arguments).close()
         } catch {
-            // Ignore the admin client's connection error if the cluster probe has succeeded. The probe waits longer for
-            // a slow server than the admin client does.
+            // Ignore the admin client's connection error if the concurrent inspection of the cluster has succeeded. The
+            // inspection waits longer for a slow server than the admin client does.
             guard case .snapshot(let snapshot) = await inspected else { throw error }
             return snapshot
         }

@@ -8,9 +8,9 @@ struct HealthTracker: Sendable {
     /// The maximum number of findings that are remembered as printed. Further ones are not printed until the
     /// cluster has recovered.
     static let reportedMax = 50
-    /// How long requests must keep timing out before the monitor reports the timeouts. During this time, the monitor
-    /// can probe the cluster again with longer timeouts, and a broker can notice that it has lost contact with the
-    /// controller.
+    /// How long requests must keep timing out before the health monitor reports the timeouts. The delay gives the
+    /// monitor time to probe the cluster again with longer timeouts. It also gives a broker time to notice that it has
+    /// lost contact with the controller.
     static let timeoutReportDelay = Duration.seconds(6)
 
     private let started: Instant

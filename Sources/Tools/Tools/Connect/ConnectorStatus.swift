@@ -128,8 +128,8 @@ struct ConnectorStatus {
             + errors + warnings
     }
 
-    /// The lines that show the verification state of each table of a change data capture connector. Empty for other
-    /// connectors.
+    /// The output lines of a change data capture connector that show, for each database table, the result of the
+    /// table's latest verification. The list is empty for other kinds of connectors.
     private var tableLines: [String] {
         let tables: [JSONValue] = tasks.flatMap { $0["tables"]?.array ?? [] }
         let rows = tables.map { table -> [String] in

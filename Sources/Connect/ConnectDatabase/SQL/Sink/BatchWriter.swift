@@ -14,9 +14,9 @@ struct BatchWriter {
     private let records: [SinkRecord]
     private let writer: TableWriter
     private let reporter: (any ErrantRecordReporter)?
-    /// For each table and statement kind, the index of the latest record that the table has accepted in a trial write
-    /// (a write that is rolled back). After a rejection, the writer searches for a record that the table accepts, and
-    /// that search begins at this index.
+    /// After a table has rejected a record, the writer searches for a later record that the table accepts, to rule out
+    /// the table as the cause. The search uses trial writes, which are rolled back. This property has the index of the
+    /// last accepted record for each table and statement kind, and the next search begins at that index.
     private var controlIndexes: [TableWriter.Target: Int] = [:]
 
     init(_ records: [SinkRecord], writer: TableWriter, reporter: (any ErrantRecordReporter)?) {
@@ -45,7 +45,8 @@ struct BatchWriter {
         var cause = firstCause
         try checkMayBelongToRecord(cause, at: index)
         guard let reporter else {
-            // A restart can resolve a foreign key violation, because another task may write the referenced row.
+            // Report a foreign key violation as a task failure instead of a data error. A restart can resolve the
+            // violation, because another task may write the referenced row in the meantime.
             throw ConnectError(
                 (cause as? SQLError)?.isForeignKeyViolation == true ? .failed : .data,
                 message(for: cause, at: index),
@@ -62,8 +63,9 @@ struct BatchWriter {
                     index, ConnectError(.failed, message(for: cause, at: index), remedy: remedy)
                 )
             }
-            // The table has accepted a later record in a trial write. Try the rejected record again, because someone
-            // may have fixed the table between the rejection and that trial write.
+            // The table has accepted a later record in a write that was rolled back, which suggests that the rejected
+            // record is at fault. However, someone may have fixed the table since the rejection, so try the rejected
+            // record again.
             guard let repeated = try rejection(of: index..<index + 1) else { return nil }
             cause = repeated
             try checkMayBelongToRecord(cause, at: index)
@@ -121,7 +123,8 @@ extension SQLError {
         // A statement inside a trigger has failed, for example because it violates a constraint of an audit table.
         if isRaisedInFunction, !mentions(" RAISE") { return false }
         switch sqlState ?? "" {
-        // A trigger has raised an error, a subquery has returned several rows, or a sequence is exhausted.
+        // These SQLSTATEs mean that a trigger has raised an error, a subquery has returned several rows, or a sequence
+        // is exhausted.
         case "P0001", "45000", "21000", "2200H": return false
         // SQLSTATE 54000 means "program limit exceeded". PostgreSQL uses it for oversized values, but also for a full
         // table and an imminent transaction ID wraparound, which the record has not caused.

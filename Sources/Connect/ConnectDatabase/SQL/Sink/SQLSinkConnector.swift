@@ -103,11 +103,11 @@ final class SQLSinkTask: SinkTask {
 
     func stop() { writer = nil }
 
-    /// Writes the records that are left over from the previous batch, followed by `records`.
+    /// Writes the records that the previous call has deferred, followed by `records`.
     ///
-    /// If a table rejects a record and accepts no later record of the batch, the cause may be the table. The rejected
-    /// record and the records after it then wait for the next batch. If the cause is still unknown after that batch,
-    /// this method throws.
+    /// If a table rejects a record and accepts no later record of the batch, the cause may be the table instead of the
+    /// record. The method then defers the rejected record and all later records to the next call. If that call cannot
+    /// determine the cause either, the method throws.
     private func write(_ records: [SinkRecord], with writer: TableWriter) throws {
         let all = deferred + records
         var batch = BatchWriter(all, writer: writer, reporter: context.errantRecordReporter)

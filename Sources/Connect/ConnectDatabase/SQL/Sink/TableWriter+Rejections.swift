@@ -4,7 +4,8 @@ internal import SQLClient
 /// The methods with which the sink decides whether a database error was caused by one record or by the table
 /// (docs/design/connect.md).
 extension TableWriter {
-    /// The table of a record, and the kind of statement that applies the record.
+    /// The database table to which the sink writes a record, and the kind of SQL statement that the sink uses for the
+    /// record.
     struct Target: Hashable {
         let table: SQLTable
         let action: RowChange.Action
@@ -13,7 +14,8 @@ extension TableWriter {
     /// The error that `acceptsInTrial` throws to roll back the transaction of its trial write.
     private struct TrialEnded: Error { let hasWrittenRow: Bool }
 
-    /// Returns the target of a record, or nil if the record is invalid or the sink ignores the record.
+    /// Returns the table and the kind of SQL statement for a record, or nil if the record is invalid or the sink
+    /// ignores the record.
     func target(of record: SinkRecord) -> Target? {
         guard let (change, _) = validChange(for: record) else { return nil }
         return Target(table: settings.table(for: RecordShape(change)), action: change.action)
@@ -57,7 +59,7 @@ extension TableWriter {
             ? error.isRaisedInFunction : connection.hasTrigger(on: table)
     }
 
-    /// Returns true if the database accepts a record. The record is written in a transaction that is rolled back.
+    /// Tests whether the database accepts `record`, by writing the record in a transaction that is then rolled back.
     func acceptsInTrial(_ record: SinkRecord) throws -> Bool {
         do {
             guard let change = try reader.change(for: record),

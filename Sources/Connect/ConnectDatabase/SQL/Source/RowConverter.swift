@@ -1,8 +1,9 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// A converter from the rows of one query result to Connect structs. The schemas and values are those of Confluent's
-/// JDBC source, except where that connector fails or changes a value (docs/design/connect.md).
+/// A converter from the rows of one query result to Connect structs. The converter produces the same schemas and values
+/// as Confluent's JDBC source connector, except in the cases in which Confluent's connector fails or alters a value
+/// (docs/design/connect.md).
 struct RowConverter {
     private typealias Keys = SourceSettings
 

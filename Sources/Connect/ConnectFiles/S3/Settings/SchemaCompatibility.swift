@@ -83,7 +83,8 @@ enum SchemaCompatibility: String, CaseIterable {
         return converted.count == entries.count ? .map(converted) : nil
     }
 
-    /// Returns the value of a field that a record lacks, or nil if the field is required and has no default.
+    /// Returns the value to use for a field of the target schema that a record lacks. The value is the field's default
+    /// or a Connect null. Returns nil if the field is required and has no default.
     private static func absentValue(of schema: Schema) -> Value? {
         schema.isOptional || !schema.defaultValue.isNull ? Value?.some(schema.defaultValue) : nil
     }

@@ -122,8 +122,8 @@ struct ObjectLayout {
         let repeated =
             record.origin.topic.utf8.count + directoryDelimiter.utf8.count
             + fileDelimiter.utf8.count
-        // Reserve space for the numbers in an object key: 10 digits each for the partition and the generation, 16
-        // digits for the suffix, and at least 19 digits for the offset.
+        // Reserve space for the numbers in an object key: 10 digits each for the partition number and the generation
+        // number, 16 digits for the optional record fingerprint, and at least 19 digits for the offset.
         let numbers = 36 + 2 * fileDelimiter.utf8.count + max(offsetWidth, 19)
         let length =
             root.utf8.count + 2 * repeated + directory.utf8.count + numbers
@@ -144,8 +144,9 @@ struct ObjectLayout {
             + ["_rotations", connector, partition.description].joined(separator: directoryDelimiter)
     }
 
-    /// Returns the key of the object that stores a partition's `PartitionGeneration`. The key omits the connector's
-    /// name, because a connector that replaces this connector must find the same object.
+    /// Returns the key of the small S3 object with which the sink detects that a partition reuses its offsets (see
+    /// `PartitionGeneration`). The key omits the connector's name, because a connector that replaces this connector
+    /// must find the same object.
     func generationKey(of partition: SinkPartition) -> String {
         root
             + ["_rotations", "_latest", partition.description].joined(separator: directoryDelimiter)

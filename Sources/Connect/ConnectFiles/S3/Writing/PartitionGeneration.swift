@@ -2,12 +2,13 @@ internal import Bytes
 internal import ConnectAPI
 internal import ObjectStore
 
-/// The state that keeps the sink from overwriting objects when a partition reuses its offsets, for example after the
-/// topic was recreated (decision 0376).
+/// The state that keeps the sink from overwriting S3 objects when a partition reuses its offsets, for example after the
+/// topic was recreated (design decision 0376).
 ///
-/// A small S3 object identifies the latest record that may be in the bucket. If the partition still has that record,
-/// the records up to its offset are redeliveries, and the sink may overwrite their objects. Otherwise a new
-/// *generation* begins, whose objects have different keys.
+/// A small S3 object identifies the latest record that the sink may have written to the bucket. If the Kafka partition
+/// still has that record, the records up to its offset are redeliveries, and the sink may overwrite their objects.
+/// Otherwise the offsets have been reused. The sink then increments the *generation* number, which is part of the keys
+/// of new objects.
 struct PartitionGeneration {
     /// The generation number, which starts at 1 and increases whenever the partition reuses its offsets.
     private(set) var number = 1
@@ -16,7 +17,8 @@ struct PartitionGeneration {
     private let client: SinkBucket
     private var latest: (offset: Int64, fingerprint: UInt64)?
 
-    /// Reads the state from S3. A missing object means that the sink has not stored a record of the partition.
+    /// Reads the partition's generation number and the identity of its latest stored record from the S3 object `key`.
+    /// If that object does not exist, the sink has not stored any record of the partition yet.
     init(key: String, client: SinkBucket) throws(ConnectError) {
         (self.key, self.client) = (key, client)
         guard let object = try client.perform({ s3 throws(ObjectStoreError) in try s3.object(key) })

@@ -16,8 +16,8 @@ struct EncodedRecord {
 /// no batch ─append→ open ─a rotation rule applies→ closing ─all objects are complete→ no batch
 /// ```
 final class PartitionWriter {
-    /// The identity of an object within its batch. Directories are compared as bytes, because Swift treats strings that
-    /// differ only in Unicode normalization as equal, and S3 does not.
+    /// The identity of an S3 object among the objects that the writer has open. Directories are compared as bytes,
+    /// because Swift treats strings that differ only in Unicode normalization as equal, and S3 does not.
     private struct ObjectID: Hashable {
         let directory: [UInt8]
         let schema: Schema?
@@ -38,7 +38,8 @@ final class PartitionWriter {
         /// `flush.size` (docs/design/connect.md).
         var uncountedRecords = 0
         var isClosing = false
-        /// The S3 objects whose upload is not complete, in creation order. `positions` has the index of each object.
+        /// The S3 objects whose upload is not complete, in creation order. `positions` maps the ID of each object to
+        /// its index in this array.
         var objects: [ObjectUpload] = []
         var positions: [ObjectID: Int] = [:]
 
@@ -47,10 +48,10 @@ final class PartitionWriter {
             (self.startTime, lastOffset) = (startTime, first.source.offset)
         }
 
-        /// Adds a record that is stored with `schema` to the batch's record count. A schema that is new to the batch
-        /// restarts the count towards `flush.size`, so that the S3 objects after an ordinary schema change still
-        /// contain `flush.size` records. If a record switches back to a schema that the batch has used before, all
-        /// records of the batch count towards `flush.size` again.
+        /// Counts a record that the sink writes to S3 with `schema`. If the schema is new to this batch of S3 objects,
+        /// the count towards `flush.size` restarts, so that the objects after an ordinary schema change still contain
+        /// `flush.size` records. If the record switches back to a schema that the batch has used before, all records of
+        /// the batch count towards `flush.size` again.
         func count(_ record: SinkRecord, storedWith schema: Schema?) {
             let isLatest = schemas.last == .some(record.record.value.schema)
             if !isLatest, schemas.contains(schema) {
@@ -77,8 +78,8 @@ final class PartitionWriter {
     private var journal: RotationJournal?
     private var generation: PartitionGeneration
     /// True once the writer has checked whether the partition has reused its offsets, for example because the topic was
-    /// recreated. Reused offsets begin a new `generation` of object keys. The writer repeats the check if it receives a
-    /// record with an offset below `boundary`.
+    /// recreated. If the offsets were reused, the writer increments the generation number in the S3 object keys. The
+    /// writer repeats the check if the offsets of the incoming records go back below `boundary`.
     private var isGenerationChecked = false
     private var batch: OpenBatch?
     /// The first offset of the open batch or, if no batch is open, the offset that follows the last batch.
@@ -143,8 +144,8 @@ final class PartitionWriter {
             do {
                 batch.objects.append(try openObject(startingWith: stored.source, in: directory))
             } catch {
-                // Discard the batch if it is still empty, because an empty batch must not be completed in S3. The retry
-                // of this record opens a new batch.
+                // The S3 object could not be opened. Discard the batch if it has no records yet, because the writer
+                // must never complete an empty batch. The retry of this record opens a new batch.
                 if batch.recordCount == 0 { self.batch = nil }
                 throw error
             }
@@ -164,9 +165,10 @@ final class PartitionWriter {
                 || batch.byteCount >= RotationPolicy.bytesMax)
     }
 
-    /// Starts the upload of an S3 object. The upload may overwrite an existing object only if this sink wrote that
-    /// object and the object starts with the same record. If any other object already has the key, this method adds the
-    /// record's fingerprint to the new object's key (docs/design/connect.md).
+    /// Starts the upload of an S3 object whose first record is `first`. If the object's key is already in use, the
+    /// upload overwrites the existing object only if this sink wrote that object and the object also starts with
+    /// `first`. Otherwise this method appends the fingerprint (a checksum) of `first` to the new object's key
+    /// (docs/design/connect.md).
     private func openObject(startingWith first: SinkRecord, in directory: String)
         throws(ConnectError) -> ObjectUpload
     {

@@ -77,8 +77,8 @@ struct RotationJournal {
             remedy: Self.remedy)
     }
 
-    /// Forgets all recorded batches, because the partition has reused its offsets. The next call of `store` removes the
-    /// entries from S3.
+    /// Removes all journal entries from memory. The writer calls this method when the partition has reused its offsets,
+    /// for example because the topic was recreated. The next call of `store` removes the entries from S3.
     mutating func removeAll() { (entries, knownEndOffset) = ([], 0) }
 
     /// Writes a batch to the journal unless it is already there, and removes the entries that overlap or follow it.

@@ -11,7 +11,8 @@ struct MonitoredBrokers: Sendable {
         case up
         /// The broker responds, but reports that it cannot serve.
         case notReady = "not-ready"
-        /// The metadata lists the broker as running, but the console's request fails or reaches another server.
+        /// The metadata lists the broker as running, but the console's request to the broker has failed, or a different
+        /// server has answered at the broker's address.
         case unreachable
         /// The console's request has timed out, which does not show that the broker has failed (docs/design/health.md).
         case unverified
@@ -32,7 +33,7 @@ struct MonitoredBrokers: Sendable {
 
     func state(of broker: Int32) -> State { states[broker] ?? .down }
 
-    /// Returns the unfenced brokers that are in one of these states.
+    /// Returns the IDs of the unfenced brokers whose state is in `selected`.
     func brokers(in selected: State...) -> Set<Int32> {
         Set(states.filter { selected.contains($0.value) }.keys)
     }

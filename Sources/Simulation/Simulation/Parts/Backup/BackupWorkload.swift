@@ -95,7 +95,8 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
 
     func finish() { if !selection.has(.clusterRestore) { reportingErrors(checkPoints) } }
 
-    /// Waits for a restore point that is later than all acknowledged bank transfers, and then stops the backup.
+    /// Waits until the backup has a restore point that is newer than all acknowledged bank transfers, and then stops
+    /// the backup.
     private func awaitLastPoint() {
         cluster.time.advance(.seconds(1))
         requiredTransfers = bank.acknowledged

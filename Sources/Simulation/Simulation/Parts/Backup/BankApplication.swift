@@ -32,17 +32,17 @@ package final class BankApplication: @unchecked Sendable {
     package var transferCount = 0
     /// The number in the name of the first transactional producer (teller).
     package var firstTeller = 0
-    /// If true, some transactions stay open for a long time. They outlast the time that the backup or the mirror spends
-    /// searching for transactionally consistent end offsets.
+    /// If true, some transactions stay open for a long time. They stay open for longer than the backup or the mirror
+    /// searches for end offsets that do not split any transaction.
     package var hasLongTransfers = false
-    /// If true, the exactly-once consumer (the auditor) pauses after each transaction, and commits offsets that lie
-    /// inside batches.
+    /// If true, the exactly-once consumer (the auditor) pauses after each of its transactions. The auditor then also
+    /// commits consumer offsets that point into the middle of a record batch.
     package var auditsSlowly = false
     var isStopped = false
     private let cluster: SimulatedCluster
     private var hosts: [SimulatedClientHost] = []
 
-    /// The longest pause of a transactional producer (teller), in milliseconds.
+    /// The longest time, in milliseconds, that a transactional producer (teller) waits between two bank transfers.
     private let pauseMax: Int
 
     package init(in cluster: SimulatedCluster, pauseMax: Int) {

@@ -1,5 +1,6 @@
-// The compiler specializes generic code only if the module `Model` is imported publicly. The `@usableFromInline`
-// attribute below keeps this import public (docs/design/streams.md).
+// For speed, the Swift compiler must specialize this module's generic code, and it does so only if `Model` is imported
+// publicly. The `@usableFromInline` property below uses a type of `Model`, so that the import has to stay public
+// (docs/design/streams.md).
 public import Model
 
 extension ByteStore {

@@ -84,7 +84,8 @@ struct ClusterObserver {
         let admin = admin
         for result in try await requireSuccess(await admin.send(request)).message.results {
             let name = result.resourceName
-            // The topic was deleted in the meantime, or this broker does not know the new topic yet.
+            // Skip the topic. Either it was deleted after the topics were listed, or it is so new that the responding
+            // broker does not have it in its metadata yet.
             if result.errorCode == .unknownTopicOrPartition {
                 cluster.topics[name] = nil
                 continue

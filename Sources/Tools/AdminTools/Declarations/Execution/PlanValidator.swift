@@ -80,7 +80,8 @@ struct PlanValidator {
 
     // MARK: Rights
 
-    /// Returns the permissions that a change requires and that its `validateOnly` request does not check.
+    /// Returns the permissions that the tool must check itself for a change, because no request with `validateOnly`
+    /// checks them.
     private static func rights(for change: ResourceChange) -> [Right] {
         switch change {
         case .createTopic, .alterConfigs, .addPartitions: []

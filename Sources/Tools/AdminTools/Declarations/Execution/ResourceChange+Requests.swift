@@ -20,7 +20,8 @@ extension ResourceChange.Edit<String> {
 
 extension Admin {
     /// Sends all `alterConfigs` changes in one request. If the response has an error for a topic, this method sends
-    /// that topic's change again in a separate call, which retries after a retriable error and throws any other error.
+    /// that topic's change again in a separate request. The separate request is retried after a retriable error, and
+    /// any other error is thrown.
     func alterTopicConfigs(_ changes: [ResourceChange], validateOnly: Bool)
         async throws(ClientError)
     {
@@ -63,7 +64,8 @@ extension ResourceChange {
             1 + (topic.partitions?.value ?? Self.assumedPartitions) + topic.configs.count
         case .alterConfigs(_, let edits): edits.count
         case .createAcl, .deleteAcl: 1
-        // All reassignments go into one batch, because all topics share the brokers' replication throttle.
+        // Count no records, so that all reassignments are executed together. They share the brokers' replication
+        // throttle.
         case .removeThrottle, .changeReplicationFactor: 0
         case .addPartitions, .deleteTopic, .setPassword, .deleteCredentials, .alterQuotas: nil
         }

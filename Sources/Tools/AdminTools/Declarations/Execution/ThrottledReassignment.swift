@@ -43,8 +43,9 @@ struct ThrottledReassignment {
         if let rejection { throw rejection }
     }
 
-    /// Finishes the reassignments of an interrupted run (`removeThrottle` changes) at this run's throttle rate, and
-    /// then removes the throttle.
+    /// Waits for the reassignments that an interrupted run of `martlet apply` has started, and then removes their
+    /// replication throttle. The `removeThrottle` entries of `changes` name the topics and brokers. During the wait,
+    /// the brokers use the throttle rate of the current run.
     func resume(_ changes: [ResourceChange]) async throws(ClientError) {
         var (topics, brokers) = (Set<Identifier>(), Set<BrokerID>())
         for case .removeThrottle(let topic, let marked) in changes {

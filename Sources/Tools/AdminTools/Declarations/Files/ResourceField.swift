@@ -23,7 +23,7 @@ struct ResourceField {
     var isPresent: Bool { value != .null }
     /// This field, or nil if it is missing.
     var ifPresent: ResourceField? { isPresent ? self : nil }
-    /// The field's name in messages.
+    /// The name by which error and warning messages refer to this field.
     var name: String { path.isEmpty ? "The document" : path }
 
     func error(_ problem: String) -> FieldError {
@@ -62,8 +62,8 @@ struct ResourceField {
         return self
     }
 
-    /// Returns the elements of this YAML list, or no elements if the field is absent. Error messages about an element
-    /// show the list's path.
+    /// Returns the elements of this YAML list, or no elements if the field is absent. Each element has the same field
+    /// path as the list, so an error message about an element names the list.
     func elements() throws(FieldError) -> [ResourceField] {
         guard isPresent else { return [] }
         guard case .sequence(let nodes) = value else { throw error("must be a list.") }

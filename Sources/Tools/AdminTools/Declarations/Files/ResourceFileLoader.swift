@@ -10,10 +10,12 @@ struct ResourceFileLoader {
 
     private let fileSystem: LinuxFileSystem
     private var reader: StrimziReader
-    /// The directories that were read. Symbolic links can lead to a directory more than once.
+    /// The directories that were already read. The set prevents a second read if symbolic links lead to the same
+    /// directory again.
     private var visited: Set<String> = []
 
-    /// Reads files and directories, and returns the declarations with their errors and warnings.
+    /// Reads the resource files at `paths`, which can be files or directories. Returns the declared topics and users,
+    /// and the errors and warnings about the files.
     static func load(
         _ paths: [String], cluster: String?, secretsDirectory: String?, on host: ToolContext
     ) throws(ToolFailure) -> (Declarations, FileDiagnostics) {

@@ -86,7 +86,7 @@ struct StrimziReader {
 
     private enum Selection { case managed, unmanaged, otherCluster }
 
-    /// Reads everything but the `spec` of a resource.
+    /// Reads and checks all fields of a Strimzi resource except `spec`. Returns whether the tool manages the resource.
     private mutating func readMetadata(_ resource: ResourceField) throws(FieldError) -> Selection {
         let versions = Self.versions.map { "\(StrimziNames.group)/\($0)" }
         guard versions.contains(try resource["apiVersion"].text()) else {

@@ -39,7 +39,8 @@ struct StrimziWriter {
         return lines
     }
 
-    /// Returns `topic` if Kubernetes accepts it as a name, and otherwise a similar name with a hash of the topic.
+    /// Returns the Kubernetes resource name for a topic. That is the topic name itself if Kubernetes accepts it, and
+    /// otherwise a sanitized form of the topic name followed by its hash.
     private static func resourceName(of topic: String) -> String {
         func isAlphanumeric(_ character: Character?) -> Bool {
             character.map { $0.isLowercase || $0.isNumber } ?? false
@@ -65,7 +66,8 @@ struct StrimziWriter {
         let configs = topic.declarableOverrides
         if !configs.isEmpty { lines.append("  config:") }
         for (key, value) in configs.sorted(by: { $0.key < $1.key }) {
-            // Some YAML tools round a number of more than 53 bits, so write only smaller integers without quotes.
+            // Write a value without quotes only if it is an integer of at most 53 bits, because some YAML tools round
+            // larger numbers.
             let isNumber = Int(value).map { String($0) == value && $0.magnitude < 1 << 53 } ?? false
             lines.append("    \(quote(key)): \(isNumber ? value : quote(value))")
         }

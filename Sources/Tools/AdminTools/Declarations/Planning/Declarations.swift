@@ -126,7 +126,8 @@ struct Declarations: Equatable, Sendable {
     /// The values of the label `strimzi.io/cluster` that occur in the resources. The set is empty if the user has
     /// selected a cluster with `--strimzi-cluster`.
     var clusterLabels: Set<String> = []
-    /// The cluster IDs that the resources declare. The target cluster must have the declared ID.
+    /// The cluster IDs that the resources declare in an annotation. The tool reports an error if any of these IDs
+    /// differs from the ID of the target cluster.
     var clusterIDs: [Declared<String>] = []
 }
 

@@ -17,8 +17,9 @@ struct ObservedCluster: Sendable {
         /// The replication factor, or nil if the partitions have different numbers of replicas.
         var replicationFactor: Int? { Set(replicaCounts).count == 1 ? replicaCounts.first : nil }
 
-        /// The names of the configs that keep this topic read-only because of a planned switch to a mirror cluster. The
-        /// list is empty if there is no such switch. `martlet apply` never changes these configs.
+        /// The names of the configs that keep this topic read-only because of a planned failover to a cluster that
+        /// mirrors the topic. The list is empty if there is no such failover. `martlet apply` never changes these
+        /// configs.
         var fenceKeys: [String] {
             SwitchFence { effectiveConfigs[$0] } == nil ? [] : SwitchFence.configNames
         }
@@ -45,7 +46,8 @@ struct ObservedCluster: Sendable {
     var topics: [Identifier: Topic] = [:]
     var users: [Identifier: User] = [:]
     var hasAuthorizer = true
-    /// True if the host of an ACL can be a CIDR range. The value is read only if a declared ACL has such a host.
+    /// True if the cluster accepts a CIDR range as the host of an ACL. The tool queries the cluster for this feature
+    /// only if the resource files declare such an ACL.
     var supportsCIDRAcls = false
     /// The brokers and their replicas. Nil unless a topic's replication factor differs from its declared value.
     var layout: ClusterLayout?

@@ -99,7 +99,8 @@ struct ResourcePlan: Sendable {
     }
 
     var steps: [Step] = []
-    /// The risks of the plan as a whole, which the operator must confirm.
+    /// The risks that concern the whole plan instead of a single change. The operator must accept these risks before
+    /// the plan is executed.
     var risks: [String] = []
     var diagnostics = FileDiagnostics()
 

@@ -47,8 +47,8 @@ struct ResourcePlanner {
         plan.steps.append(ResourcePlan.Step(change: change, risks: risks))
     }
 
-    /// Returns true if `--prune settings` allows the deletion of a setting that the files do not declare. Otherwise
-    /// adds a warning about the setting and returns false.
+    /// Returns true if the user has passed `--prune settings`, which lets the tool delete a setting that the resource
+    /// files do not declare. Otherwise adds a warning that `setting` is kept, and returns false.
     private mutating func prunesSetting(_ setting: String, at location: FileLocation) -> Bool {
         if options.prune.includesSettings { return true }
         plan.diagnostics.warn(
@@ -111,8 +111,8 @@ extension ResourcePlanner {
         SettingTables.topic(key)?.kind.canonical(value) ?? value
     }
 
-    /// Rejects new topics whose names differ only in periods and underscores. A broker's validation compares a new
-    /// name only with the existing topics.
+    /// Reports an error if the names of two new topics differ only in periods and underscores. The broker's validation
+    /// would miss this collision, because it compares a new name only with the existing topics.
     private mutating func checkNameCollisions(_ topics: [DeclaredTopic]) {
         var names: [String: Identifier] = [:]
         for topic in topics where cluster.topics[topic.name] == nil {

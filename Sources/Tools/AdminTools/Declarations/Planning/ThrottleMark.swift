@@ -10,8 +10,9 @@ enum ThrottleMark {
     static let listKeys = [ReassignmentThrottler.leaders, ReassignmentThrottler.followers]
     private static let prefix = "\(Int32.max):"
 
-    /// Encodes the IDs of `brokers` as special entries for a topic's list of throttled replicas. A final entry with an
-    /// impossible broker ID ensures that the result is never empty.
+    /// Encodes the IDs of `brokers` as entries for a topic's list of throttled replicas. The entries refer to a
+    /// partition that cannot exist, and show for which brokers `martlet apply` has set a throttle rate. A final entry
+    /// with an impossible broker ID ensures that the result is never empty.
     static func entries(for brokers: [BrokerID]) -> String {
         (brokers.map(\.rawValue) + [Int32.max]).map { "\(prefix)\($0)" }.joined(separator: ",")
     }
