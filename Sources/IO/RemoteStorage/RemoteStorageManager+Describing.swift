@@ -105,7 +105,7 @@ extension RemoteStorageManager {
 
     /// Searches for the batch at `offset` by reading one batch header after the other, from the byte position `start`
     /// on. The first request to the object store reads `count` bytes, and each further request reads twice as many
-    /// bytes.
+    /// bytes, up to 8 MiB.
     private func findBatch(
         at offset: Offset, in manifest: SegmentManifest, from start: Int, count: Int,
         completion: @escaping Completion<FoundBatch>

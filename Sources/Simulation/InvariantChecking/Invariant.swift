@@ -109,7 +109,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     case damageIsNotSent
 
     // Invariants of the rollback to Apache Kafka, checked on a node's disk whenever its process ends.
-    /// A log directory without a guard has every file that Kafka reads, and these files are complete and durable.
+    /// Once a log directory lacks the subdirectory that keeps Kafka from starting (its guard), every file that Kafka
+    /// reads there is complete and durable.
     case unguardedDirectoriesAreReady
     /// The leader epoch checkpoint of the metadata log matches the log's batches, except after a power loss.
     case metadataEpochsAreCheckpointed
@@ -227,8 +228,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     case balancerMeetsItsGoals
 
     // Invariants of the health model, checked by `HealthOracle`.
-    /// A finding names the cause if clients cannot write or read for 30 seconds, if acknowledged records are missing,
-    /// or if one more failure would stop the quorum.
+    /// The health checks report the cause if clients cannot write or read for 30 seconds, if acknowledged records are
+    /// missing, or if one more failure would stop the quorum.
     case outagesAreReported
     /// A minute after the last fault, the health checks report only the problems that an operator must resolve.
     case findingsEnd

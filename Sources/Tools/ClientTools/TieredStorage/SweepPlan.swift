@@ -6,7 +6,7 @@ internal import RemoteStorage
 /// The plan of `martlet sweep`, which classifies a bucket's objects to find the orphaned objects that can be deleted
 /// (docs/design/tiered-storage.md).
 ///
-/// An object counts as orphaned only if this cluster's remote log metadata lists the object's segment as deleted. The
+/// An object counts as orphaned only if this cluster's remote log metadata knows the object's segment. The
 /// objects of another cluster are therefore never deleted.
 ///
 /// The objects of an upload in progress are not deleted either. A broker adds a segment to the metadata before it
