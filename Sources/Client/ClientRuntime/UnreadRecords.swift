@@ -4,8 +4,9 @@ package import Model
 package import Records
 internal import Synchronization
 
-/// The record batch from which the application is currently taking records. Taking a record costs one atomic operation,
-/// and needs neither a lock nor an object reference for the record (docs/design/client.md).
+/// The record batch from which the application is currently taking records. Taking a record costs one atomic operation.
+/// It needs no lock, and returns only the record's location in the batch instead of a reference-counted object
+/// (docs/design/client.md).
 package final class OpenBatch: Sendable {
     /// The bit of `cursor` that prevents the application from taking further records.
     private static var closedBit: Int { 1 << 62 }

@@ -63,9 +63,10 @@ struct ElasticsearchClient {
         return request
     }
 
-    /// Sends the bulk operations of `records`, and returns one result for each operation. A document ID that consists
-    /// of a record's topic, partition and offset may already belong to a different document. In that case, this method
-    /// writes the record again, with the record's fingerprint appended to the ID.
+    /// Sends the bulk operations of `records`, and returns one result for each operation.
+    ///
+    /// Some operations use the record's topic, partition and offset as the document ID. If Elasticsearch already has a
+    /// different document with that ID, this method writes the record again under a longer ID (see `withUniqueID`).
     ///
     /// - Parameter body: The concatenated `ndjsonLines` of the operations.
     mutating func write(_ operations: [BulkOperation], of records: [SinkRecord], body: String)
@@ -95,7 +96,8 @@ struct ElasticsearchClient {
         return results
     }
 
-    /// Returns the source of each document, or nil for a document whose source the server does not provide.
+    /// Fetches the documents from Elasticsearch, and returns the JSON content (`_source`) of each document. An element
+    /// is nil if the server returns no `_source` for that document.
     private mutating func fetchDocuments(_ wanted: [(index: String, id: String)])
         throws(ConnectError)
         -> [JSONValue?]

@@ -26,8 +26,8 @@ final class MySQLTableReader: CapturedTableReader {
     init(_ settings: MySQLSettings, context: any ConnectorContext) throws(ConnectError) {
         let writer = BinlogEventWriter(settings)
         (self.settings, self.context, self.writer) = (settings, context, writer)
-        // Discard the warnings about columns that this reader causes, because the connector's running task already
-        // reports the same warnings.
+        // Discard this reader's warnings about columns, because the connector's running task already reports the same
+        // warnings.
         let warnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
         lostValues = LostValues(reportedTo: warnings)
         let history = try SchemaHistory(settings, context: context)

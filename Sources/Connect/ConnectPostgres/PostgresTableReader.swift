@@ -154,7 +154,8 @@ final class PostgresTableReader: CapturedTableReader {
         return scans
     }
 
-    /// Reads the rows of a table with one query, and passes the event of each row to `receive`.
+    /// Reads the rows of a table with one query. Converts each row into a change event, and passes that event to
+    /// `receive`.
     private func read(
         _ table: PostgresCatalog.Table, limit: SnapshotReader.Limit,
         _ receive: (ConnectRecord) throws -> Void

@@ -195,15 +195,18 @@ public protocol Flusher: AnyObject, Sendable {
     /// in order, after all previously requested syncs.
     func perform(_ work: @escaping @Sendable () -> Void)
 
-    /// The time since which the pending fsyncs have made no progress, or nil if no fsync is pending. Normally, the
-    /// value is the start time of the oldest running fsync. The flusher also runs other blocking jobs. If the queued
-    /// fsyncs are waiting for such a job, the value is the time at which that job started, or at which the job last
-    /// completed an fsync. Thread-safe.
+    /// The time since which the pending fsyncs have made no progress, or nil if no fsync is pending. Thread-safe.
+    ///
+    /// Normally, the value is the start time of the oldest running fsync. However, the fsyncs may be queued behind
+    /// another blocking job on the flusher. The value is then the time of that job's last progress: its start, or the
+    /// last fsync that it completed.
     var busySince: Instant? { get }
 
-    /// Adds `count`, which may be negative, to the number of unsynced files whose data is already durable in the
-    /// journal. A background flush syncs these files later. While there are many such files, the flusher avoids syncing
-    /// the whole file system. Thread-safe.
+    /// Adds `count`, which may be negative, to the number of files that wait for a background sync. These files need no
+    /// sync yet, because the broker's journal has a durable copy of their data. Thread-safe.
+    ///
+    /// While many files are waiting, the flusher avoids syncing the whole file system, because that sync would also
+    /// have to write all these files.
     func addDeferredFiles(_ count: Int)
 }
 

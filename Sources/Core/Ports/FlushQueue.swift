@@ -27,8 +27,8 @@ public struct FlushQueue: Sendable {
         public let work: (@Sendable () -> Void)?
         /// The number of files and directories to sync, including duplicates.
         fileprivate let count: Int
-        /// True until all fsyncs of this sync batch are complete. The batch may then still be running other blocking
-        /// work.
+        /// True until all fsyncs of this sync batch are complete. The value is false while the batch only runs its
+        /// other blocking task (`work`).
         fileprivate var isSyncing: Bool
         /// The time at which the batch started, or at which it last completed an fsync.
         fileprivate var lastProgress: Instant
@@ -43,13 +43,14 @@ public struct FlushQueue: Sendable {
 
     public init() {}
 
-    /// The time since which the longest-stalled group of running fsyncs (`SyncBatch`) has made no progress, or nil if
-    /// no fsync is running.
+    /// The time of the last progress of the running fsyncs, or nil if no fsync is running. If several groups of fsyncs
+    /// (`SyncBatch`) are running, the value is the earliest of their times.
     public var busySince: Instant? { running.filter(\.isSyncing).map(\.lastProgress).min() }
 
-    /// The time since which the pending sync requests have been waiting without progress, or nil if no request is
-    /// pending. The value is the time of the last progress of the running `SyncBatch` that delays the requests. That
-    /// `SyncBatch` may be syncing files or running other blocking work.
+    /// The time at which the pending sync requests last made progress, or nil if no request is pending.
+    ///
+    /// The requests wait for a running `SyncBatch`, which syncs files or does other blocking work. The value is
+    /// therefore the time of that batch's last progress.
     public var blockedSince: Instant? {
         busySince ?? (requests.isEmpty ? nil : running.first?.lastProgress)
     }
@@ -82,9 +83,9 @@ public struct FlushQueue: Sendable {
         return batch
     }
 
-    /// Records that the sync batch `batch` has completed an fsync, either for a sync request or as part of other
-    /// blocking work. A sync batch can run several fsyncs in sequence. Without this call, their total time would look
-    /// like one stalled fsync.
+    /// Records that `batch` has completed one fsync. A `SyncBatch` is a group of sync requests and other blocking work,
+    /// and can run several fsyncs in sequence. Without this call, the total time of these fsyncs would look like one
+    /// stalled fsync.
     public mutating func recordProgress(of batch: SyncBatch, at now: Instant) {
         guard let index = running.firstIndex(where: { $0.number == batch.number }) else { return }
         running[index].lastProgress = max(running[index].lastProgress, now)

@@ -7,9 +7,10 @@
 public struct RenewalWatch: Sendable {
     /// The time between two checks of the files.
     public static let checkInterval = Duration.seconds(2)
-    /// The number of periodic checks after which credential files that were rejected as invalid are loaded again, even
-    /// if they have not changed. A certificate can become valid in the meantime. If the files are still invalid, the
-    /// repeated rejection keeps the problem in the node's health report.
+    /// The number of periodic checks to wait before loading rejected credential files again.
+    ///
+    /// The files are loaded again even if they have not changed, because a certificate can become valid over time. If
+    /// the files are still invalid, they are rejected again, so the node's health report keeps showing the problem.
     private static let checksPerRejection = 10
 
     /// The hash of the credential files' contents at the last check, or nil if the files could not be read.

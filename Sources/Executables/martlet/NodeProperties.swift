@@ -21,8 +21,9 @@ struct NodeProperties: Sendable {
         guard resolved.values != written.values else { return nil }
         return {
             let renewed = try JavaOptions.applyJAASFile(try resolveVariablesAgain())
-            // Fail if the JAAS file no longer provides a setting. Parsing does not detect this, because even an empty
-            // JAAS file is valid. The setting would revert to its startup value, which can contain revoked passwords.
+            // Fail if a setting has disappeared from the JAAS file. Otherwise the node would fall back to the value
+            // that the setting had at startup, and that value can contain revoked passwords. The parser does not report
+            // a missing setting, because even an empty JAAS file is valid.
             if let lost = resolved.keys.first(where: { renewed[$0] == nil }) {
                 throw ConfigError(
                     lost, value: nil, allowed: "a login module in the JAAS file, as at the start")

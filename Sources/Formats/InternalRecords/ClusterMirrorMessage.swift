@@ -106,23 +106,26 @@ extension ClusterMirrorReport: ExtensionMessage {
     public static var tag: UInt32 { ClusterMirrorQuery.tag }
 }
 
-/// The fence that makes a source topic read-only during a planned switch to the destination cluster. The fence consists
-/// of topic configs, and the raw value is the topic's `max.message.bytes`.
+/// The topic configs (the *fence*) that make a source topic read-only during a planned switch to the destination
+/// cluster. The raw value of each case is the value that the fence sets for `max.message.bytes`.
 ///
-/// The configs force compression, and every compressed data batch is larger than 79 bytes, so producers cannot write. A
-/// transaction marker has 78 bytes and is never compressed, so open transactions can still end. Both 78 and 79 work as
-/// the limit, so the choice between them records in the source cluster whether the switch has completed.
+/// The fence also forces compression. Every compressed data batch is larger than 79 bytes, so producers cannot write. A
+/// transaction marker has 78 bytes and is never compressed, so open transactions can still end.
+///
+/// The limits 78 and 79 have the same effect on clients. The mirror uses the two values to record in the source cluster
+/// whether the switch has completed.
 public enum SwitchFence: String, Sendable {
     /// The switch to the destination cluster is in progress or was interrupted. The topic may be read-only in both
     /// clusters.
     case pending = "78"
-    /// The switch has completed, and the destination cluster has taken over the topic.
+    /// The planned failover (`--switch`) has completed, and the destination cluster has taken over the topic.
     case completed = "79"
 
-    /// The names of the topic configs that the fence sets, in ascending order.
+    /// The names of the topic configs that make a source topic read-only during a planned failover, in ascending order.
     public static let configNames = pending.configs.keys.sorted()
 
-    /// Reads the fence from a topic's configs. Returns nil if the topic is not fenced.
+    /// Determines from a topic's configs whether a planned failover has made the topic read-only, and whether that
+    /// failover has completed. Returns nil if no planned failover has made the topic read-only.
     ///
     /// - Parameter config: Returns the value of one of the topic's configs.
     public init?(config: (_ name: String) -> String?) {

@@ -5,8 +5,8 @@ public import Wire
 /// A group coordinator record in `__consumer_offsets`. A nil value is a tombstone.
 public enum GroupRecord: Equatable, Sendable {
     case offset(OffsetCommitKey, OffsetCommitValue?)
-    /// A committed offset of a deleted topic, which is retained until the topic is undeleted or purged
-    /// (docs/design/replication.md).
+    /// A committed offset of a deleted topic. A deleted topic can be restored (undeleted) for some time, so the offset
+    /// is kept until the topic is either restored or permanently removed (docs/design/replication.md).
     case retainedOffset(RetainedOffsetKey, OffsetCommitValue?)
     case classicGroup(GroupMetadataKey, GroupMetadataValue?)
     case consumerGroup(ConsumerGroupMetadataKey, ConsumerGroupMetadataValue?)

@@ -2,8 +2,8 @@ public import Bytes
 public import Model
 internal import Wire
 
-/// The private tagged field in which a leader records its log start offset and its leader epoch
-/// (docs/design/tiered-storage.md).
+/// Access to a Martlet-specific tagged field of this record. A partition leader stores its log start offset and its
+/// leader epoch in the field (docs/design/tiered-storage.md).
 extension RemoteLogSegmentMetadataUpdateRecord {
     private static let logStartTag: UInt32 = 0x4d4c + 22
 

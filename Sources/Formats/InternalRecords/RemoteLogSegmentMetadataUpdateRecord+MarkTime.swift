@@ -2,9 +2,9 @@ public import Bytes
 public import Model
 internal import Wire
 
-/// The private tagged field that records when the broker marked a remote segment for deletion. The broker marks a
-/// segment by writing an empty object to the bucket, which starts the grace period before the segment is removed
-/// (docs/design/tiered-storage.md).
+/// Martlet's own tagged field that stores the time at which the broker marked a remote segment for deletion. To mark a
+/// segment, the broker writes an empty marker object to the bucket. The segment is removed only after a grace period,
+/// which starts at that time (docs/design/tiered-storage.md).
 extension RemoteLogSegmentMetadataUpdateRecord {
     private static let markTimeTag: UInt32 = 0x4d4c + 25
 

@@ -13,16 +13,16 @@ package struct LatestValues: Sendable {
     /// The latest record that an open transaction has written for a key.
     private struct UncommittedRecord {
         let offset: Offset
-        /// True if `LatestValues` stores this record's offset when the record's transaction commits. The value is false
-        /// for a tombstone, for example. The commit then only removes the stored offset of the key's earlier value.
+        /// True if this record becomes the tracked latest value of its key when the transaction commits. If false, as
+        /// for a tombstone, the commit only removes the key from `committed`.
         let isTrackedValue: Bool
     }
 
     private let keyHashes: ClosedRange<UInt64>
     /// The offset of the latest committed value of each tracked key, by the hash of the key.
     private var committed: [UInt64: Offset] = [:]
-    /// The records of each producer's open transaction, by the hash of the record key. Each of these records is later
-    /// in the log than the committed record that `committed` lists for the same key.
+    /// The records of each producer's open transaction, by the hash of the record key. If `committed` has the same key,
+    /// the uncommitted record always has the higher offset.
     private var uncommitted: [ProducerID: [UInt64: UncommittedRecord]] = [:]
 
     /// Creates an empty instance.
@@ -45,8 +45,8 @@ package struct LatestValues: Sendable {
         committed.lazy.filter { !hasUncommittedRecord(with: $0.key) }.map(\.value).min()
     }
 
-    /// Returns the offsets of the latest committed values that this log has and the log `other` lacks. `other` lacks a
-    /// value unless it has the same offset for the same key.
+    /// Compares this log with the log `other`, key by key. Returns the offset of each key's latest committed value in
+    /// this log, unless `other` has the same offset for that key.
     package func offsets(missingFrom other: LatestValues) -> [Offset] {
         committed.compactMap { hash, offset in other.committed[hash] == offset ? nil : offset }
     }

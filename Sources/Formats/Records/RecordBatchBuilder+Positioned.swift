@@ -16,7 +16,7 @@ extension RecordBatchBuilder {
         return control(marker.type, value: marker.value, timestamp: timestamp, options: options)
     }
 
-    /// Builds a batch without records and without a producer that occupies `offset`.
+    /// Builds an empty batch that occupies `offset`. The batch has no producer ID.
     public static func emptyBatch(at offset: Offset, leaderEpoch: LeaderEpoch, timestamp: Timestamp)
         -> SharedBytes
     {

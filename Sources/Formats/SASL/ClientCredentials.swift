@@ -79,7 +79,8 @@ public enum BearerToken: Hashable, Sendable {
     }
 }
 
-/// A function that returns the current OAUTHBEARER token without blocking. Sources are compared by identity.
+/// A provider of OAUTHBEARER tokens. Its closure `current` returns the current token without blocking. Two providers
+/// are equal only if they are the same object.
 public final class BearerTokenSource: Hashable, Sendable {
     public let current: @Sendable () -> String
 

@@ -1,6 +1,7 @@
 private import Synchronization
 
-/// A named logger. Fields are evaluated only if the line is written or the failure observer reads them.
+/// A named logger. The fields of a log event are evaluated lazily: only if the event is written, or if a
+/// `FailureObserver` (a callback for warnings and errors) reads the fields.
 public final class Log: Sendable {
     public let name: String
     private let threshold: Atomic<Int>
@@ -69,7 +70,8 @@ public final class Log: Sendable {
         return false
     }
 
-    /// Writes the pending summaries of all loggers of the node.
+    /// Logs the events that `addToSummary` has collected from all loggers of the node. Equal events of different
+    /// partitions share one INFO line.
     public func writeSummaries() { output.writeSummaries() }
 
     public func debug(_ event: String, _ fields: @autoclosure () -> LogFields = [:]) {

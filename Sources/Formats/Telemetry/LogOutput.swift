@@ -1,7 +1,8 @@
 internal import Model
 private import Synchronization
 
-/// A function that receives a warning or an error, and that may read the event's fields by name.
+/// A callback for each logged warning or error. The callback can call `readFields` to get the key-value fields of the
+/// log message.
 package typealias FailureObserver =
     @Sendable (_ level: LogLevel, _ event: String, _ readFields: () -> [String: String]) -> Void
 
@@ -41,8 +42,8 @@ final class LogOutput: Sendable {
         }
     }
 
-    /// Adds one partition's event to the pending summary line for that event. Returns true if no summary line was
-    /// pending before the call.
+    /// Adds one partition's event to a summary, which is later written as a single log line for all partitions with
+    /// that event. Returns true if no summary of any event was waiting to be written before this call.
     func addToSummary(
         _ event: String, _ fields: LogFields, partition: String, totals: KeyValuePairs<String, Int>
     ) -> Bool {

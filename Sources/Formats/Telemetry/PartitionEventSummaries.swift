@@ -46,7 +46,8 @@ struct PartitionEventSummaries {
         if pending[index].listed.count > Self.listedMax { pending[index].listed.removeLast() }
     }
 
-    /// Removes all summaries, and returns their log lines in the order of their first events.
+    /// Removes all summaries, and returns one log line for each summary. The summary that was started first comes
+    /// first.
     mutating func take() -> [(event: String, fields: LogFields)] {
         defer { pending = [] }
         return pending.map { summary in

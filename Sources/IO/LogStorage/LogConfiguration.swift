@@ -26,8 +26,9 @@ public struct LogConfiguration: Hashable, Sendable {
     public var tracksProducers = true
     /// `producer.id.expiration.ms`: how long the state of an inactive producer is retained.
     public var producerExpiration: Duration = .hours(24)
-    /// True if the log has no other replica and no offset gaps. If such a log has lost synced records, opening it
-    /// throws `midLogCorruption` or `missingRecords` instead of truncating the log.
+    /// True if the log must be treated as the only copy of its records. If the log has lost synced records, opening the
+    /// log then throws `midLogCorruption` or `missingRecords` instead of truncating the log. Set this value only for a
+    /// log that has no offset gaps.
     public var isOnlyCopy = false
     /// Whether disk blocks are preallocated ahead of appends. This uses extra disk space but halves the sync time.
     public var reservesAhead = true

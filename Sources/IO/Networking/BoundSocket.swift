@@ -25,8 +25,9 @@ final class BoundSocket: Sendable {
         let bind = {
             unsafe address.withPointer { unsafe Glibc.bind(raw, $0, $1) == 0 ? 0 : errno }
         }
-        // Sockets with SO_REUSEADDR can share a port until one of them listens. If this socket does not listen at once,
-        // first try to bind without that option, so that no other socket can take the port in the meantime.
+        // Sockets with SO_REUSEADDR can share a port until one of them listens. If this socket will start to listen
+        // only later, another socket could take the port first. To prevent that, first try to bind without
+        // SO_REUSEADDR.
         let isExclusive = options.listenMode == .deferred && bind() == 0
         if !isExclusive {
             // Let a restarted node bind its port immediately, while old connections are still in TIME_WAIT.

@@ -24,10 +24,12 @@ final class TLSStoreWatcher: Sendable {
         }
     }
 
-    /// Reads the key store and the trust store of `settings`. If the files are invalid, returns the stores that another
-    /// watched TLS context (a client or an HTTP server) with the same settings still uses. That other context reports
-    /// the invalid files. A running process can therefore still create clients, for example for a Connect task, while
-    /// the files are invalid.
+    /// Reads the key store and the trust store of `settings`.
+    ///
+    /// If the files are invalid, this method returns the stores that a client or an HTTP server in this process has
+    /// loaded earlier with the same settings. The process can therefore still create new clients, for example for a
+    /// Connect task. This method does not report the invalid files in that case, because the existing client or server
+    /// reports them.
     func latestValidSnapshot(of settings: TLSSettings) throws(TLSError) -> TLSConfigSnapshot {
         do { return try TLSConfigSnapshot(settings) } catch {
             let inUse = entries.withLock { $0 }.compactMap { $0.context?.loaded }

@@ -19,8 +19,9 @@ final class FileGroupSyncer: Sendable {
     /// The number of logs that wait for a background flush. Their segment files need no sync yet, because the broker's
     /// journal has a durable copy of their batches.
     let deferredFiles = Atomic(0)
-    /// The result of the latest `syncfs` call. After a failure, every later call fails too. The kernel reports a failed
-    /// write only once, and that write may belong to a file whose sync is requested only later.
+    /// The result of the latest `syncfs` call. Once a call has failed, the syncer returns that failure for all later
+    /// calls. This is necessary because the kernel reports a failed write only once, possibly before anyone has
+    /// requested the sync of the affected file.
     private let syncfsResult = Mutex<Int64>(0)
     private let metadataPace = Mutex(MetadataWriteBackPace())
 
@@ -130,9 +131,11 @@ final class FileGroupSyncer: Sendable {
         }
     }
 
-    /// Calls `syncfs` to write the file system's dirty metadata blocks, if `MetadataWriteBackPace` schedules such a
-    /// call after the syncs of `requests`. The durability of Kafka records does not depend on this call. If the call
-    /// fails, the failure is stored, and the next group of files that is synced with `syncfs` reports the failure.
+    /// Calls `syncfs` to write the file system's dirty metadata blocks, if such a call is due. `requests` are the flush
+    /// requests that have just been synced. `MetadataWriteBackPace` counts their syncs to decide when a call is due.
+    ///
+    /// The durability of Kafka records does not depend on this call. If the call fails, this method stores the error.
+    /// The next flush that uses `syncfs` then reports the error.
     func writeMetadataIfDue(after requests: [FlushQueue.Request]) {
         guard let root else { return }
         let count = requests.reduce(0) { $0 + $1.files.count + $1.paths.count }

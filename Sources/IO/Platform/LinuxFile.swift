@@ -24,8 +24,9 @@ public final class LinuxFile: PageCachedFile {
     /// Whether the file tracks which byte ranges were read from disk and have not been verified yet.
     private let isWatched = Atomic<Bool>(false)
     private let unchecked = Mutex(UnverifiedRanges())
-    /// The byte ranges that were in the file before this process opened it, and that have not been verified yet.
-    /// `close` does not evict these ranges from the page cache.
+    /// The byte ranges that were in the file before this process opened it. A range is removed when the caller has
+    /// checked its contents for corruption and calls `markVerified`. `close` does not evict these ranges from the page
+    /// cache.
     private let inherited = Mutex(UnverifiedRanges())
     /// True if `unchecked` or `inherited` contains a byte range. While this flag is false, the zero-copy send path need
     /// not take the locks of these two properties.

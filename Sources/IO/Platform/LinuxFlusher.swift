@@ -2,19 +2,23 @@ public import Model
 public import Ports
 internal import Synchronization
 
-/// The group commit implementation for one log directory: a thread pool that syncs written files to disk.
+/// A thread pool that syncs the written files of one log directory to disk, using group commit.
 ///
 /// Up to 16 files are synced concurrently, each as soon as it is requested. Further requests are queued and then synced
-/// as a group, so a slower disk produces larger groups. A file requested several times in a group is synced once. A
-/// group with many files and directories uses one `syncfs`, which needs one journal commit instead of one per file (6
-/// ms instead of 117 ms for 1,000 files), unless the machine has a large amount of dirty data or its kernel is older
-/// than Linux 5.8. Blocking tasks alternate with the sync groups and run exclusively.
+/// as a group, so a slower disk produces larger groups. A file requested several times in a group is synced once.
 ///
-/// Threads start on demand. After the flusher is deallocated, they finish the pending requests and exit.
+/// A large group uses a single `syncfs` call, so that the file system commits its journal once instead of once per
+/// file. For 1,000 files, this takes 6 ms instead of 117 ms. The flusher avoids `syncfs` if the machine has a large
+/// amount of dirty data, or if the kernel is older than Linux 5.8.
+///
+/// The flusher also runs other blocking work (`perform`). That work runs between the groups, while no sync is running.
+///
+/// Threads start on demand. After the flusher is deallocated, the threads finish the pending requests and exit.
 public final class LinuxFlusher: Flusher {
     /// A handle that reports each completed fsync of a running `SyncBatch` to the flusher's queue.
     struct Progress: Sendable {
-        /// The reporter for the blocking task that runs on the current thread, or nil if no such task runs.
+        /// The handle through which the blocking task on the current thread reports its completed fsyncs, or nil if the
+        /// thread is not running a blocking task of the flusher.
         @TaskLocal static var ofCurrentTask: Progress?
 
         fileprivate let flusher: LinuxFlusher

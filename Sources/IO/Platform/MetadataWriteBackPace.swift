@@ -20,7 +20,9 @@ struct MetadataWriteBackPace {
     private var pauseEnd = Instant.zero
 
     /// Records that `count` files and directories were synced. Returns true if a `syncfs` call is due.
-    /// The caller must then call `portionEnded`, even if the caller skips the `syncfs` call.
+    ///
+    /// After a result of true, the caller must call `portionEnded` to start the pause before the next `syncfs` call.
+    /// This rule also applies if the caller decides to skip the `syncfs` call.
     mutating func recordSyncs(_ count: Int, busyLogs: Int, now: Instant) -> Bool {
         syncCount += count
         guard busyLogs >= Self.busyLogsMin, syncCount >= Self.syncsPerPortion, now >= pauseEnd

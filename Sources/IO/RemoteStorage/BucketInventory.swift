@@ -6,9 +6,10 @@ public import RemoteLogMetadata
 /// The objects of one segment in the listing of a bucket.
 public struct ListedSegment: Hashable, Sendable {
     public let name: RemoteSegmentName
-    /// The size in bytes of each object that exists.
+    /// The size in bytes of each of the segment's objects in the bucket. An object that is missing from the bucket has
+    /// no entry.
     public fileprivate(set) var sizes: [RemoteObjectKind: Int64] = [:]
-    /// True if the segment has a deletion mark.
+    /// True if the bucket has an object that marks the segment as deleted.
     public fileprivate(set) var isDeleted = false
     /// The start offsets of all segments that the bucket's listing contains for this segment's partition.
     fileprivate(set) var partitionStartOffsets: Set<Offset> = []

@@ -17,9 +17,9 @@ public struct LocatedSegment: Sendable {
 /// Two segments that have different records at the same offset and leader epoch, because two clusters have continued
 /// the same log (docs/design/tiered-storage.md).
 public struct SegmentConflict: Sendable, CustomStringConvertible {
-    /// The IDs of the conflicting segments that must not be added to the remote log metadata. If neither of the two
-    /// segments is in that metadata yet, it is unknown which segment belongs to this cluster's log, and the list has
-    /// both IDs.
+    /// The IDs of the segments that must not be added to the remote log metadata. A conflict involves two segments. If
+    /// neither segment is in the metadata yet, the list has both IDs, because it is unknown which segment belongs to
+    /// this cluster's log.
     public let rejected: [UUID]
     public let offset: Offset
     /// A sentence that describes the conflict and names the objects of both segments.
@@ -63,8 +63,9 @@ extension RemoteStorageManager {
                         isOtherIndexed: isFirstIndexed || isSecondIndexed, offset: offset))
             }
         }
-        // Compare with the indexed segments (which are in the remote log metadata) first. A segment that conflicts with
-        // an indexed segment belongs to another log, and must not cause the rejection of another unindexed segment.
+        // First compare the new segments with the segments that are already in the remote log metadata. A new segment
+        // that conflicts with such a known segment belongs to another log. The remaining comparisons skip the
+        // conflicting segment, so that it cannot cause a valid new segment to be rejected.
         let ordered = overlaps.filter(\.isOtherIndexed) + overlaps.filter { !$0.isOtherIndexed }
         compare(ordered[...], foreign: [], after: [], completion: completion)
     }

@@ -4,12 +4,12 @@ internal import Ports
 internal import Records
 public import RemoteLogMetadata
 
-/// The metadata of a segment that was found in the bucket's listing. The end offset has been checked against the next
-/// segment or the last batch, and does not rely on the segment's manifest alone.
+/// The metadata of a remote segment that was found by listing the bucket. The end offset does not rely on the segment's
+/// manifest alone. It has been compared with the start of the next segment, or with this segment's last batch.
 public struct DescribedSegment: Sendable {
     public let metadata: RemoteSegmentMetadata
-    /// The damage that the check of the end offset has found, or nil. A damaged segment can still be added to the
-    /// remote log metadata.
+    /// The damage that was found while the segment's end offset was verified, or nil if none was found. A damaged
+    /// segment can still be added to the remote log metadata.
     public let damage: RemoteStorageError?
 }
 

@@ -15,7 +15,8 @@ extension RemoteStorageManager {
 
     /// The progress of the comparison of a segment with a replica's local batches.
     private struct Comparison: Sendable {
-        /// The local batches, or nil if the comparison has ended.
+        /// The replica's local batches, which are compared with the remote segment. The value is nil if no comparison
+        /// was requested, or if the comparison has ended with a difference or an error.
         var localCopy: LocalCopy?
         var firstDifference: Offset?
         var failure: LogError?
@@ -31,11 +32,11 @@ extension RemoteStorageManager {
         }
     }
 
-    /// Verifies the manifest, the indexes and every batch of a segment, and compares the batches with `localCopy`
-    /// (docs/design/tiered-storage.md).
+    /// Verifies the manifest, the indexes and every batch of a remote segment, and compares the batches with
+    /// `localCopy` (docs/design/tiered-storage.md).
     ///
-    /// - Parameter completion: Receives the first offset at which the segment is intact but has other records than
-    ///   `localCopy`, or nil if there is no such offset.
+    /// - Parameter completion: Receives an error if the remote segment is corrupt or cannot be read. Otherwise it
+    ///   receives the first offset at which the segment's records differ from `localCopy`, or nil if no records differ.
     public func verify(
         _ segment: RemoteSegmentMetadata, at objects: RemoteSegment,
         against localCopy: LocalCopy? = nil, completion: @escaping Completion<Offset?>

@@ -219,8 +219,8 @@ public final class RemoteStorageManager: Sendable {
         }
     }
 
-    /// Deletes all existing objects of a segment. The manifest is deleted first, so a manifest never refers to deleted
-    /// data. The deletion mark is deleted last.
+    /// Deletes all existing objects of a segment. The segment's manifest is deleted first, so a manifest never refers
+    /// to deleted data. The marker object that `markAsDeleted` has written is deleted last.
     public func delete(_ segment: RemoteSegment, completion: @escaping Completion<Void>) {
         let stems: [String]
         do { stems = try keyStems(of: segment) } catch { return completion(.failure(error)) }

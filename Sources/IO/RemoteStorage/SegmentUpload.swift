@@ -58,7 +58,8 @@ public struct SegmentUpload: Sendable {
     /// The number of bytes between two entries of the offset index. If this value is set and `log` is a file, the
     /// upload builds the offset index and the time index from the batches, so that the indexes match the batches.
     public var indexInterval: Int?
-    /// The check that the batches must pass in addition to their CRCs, if `log` is a file.
+    /// An additional check of each batch header, which the upload runs besides the CRC check. The upload runs it only
+    /// if it reads the batches (`log`) from a file.
     public var headerCheck: (any BatchHeaderCheck)?
     /// Called if the upload finds a corrupt batch, with an offset that this batch should contain. The closure runs on a
     /// thread of the object store's client.

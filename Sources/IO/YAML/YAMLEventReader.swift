@@ -33,7 +33,8 @@ internal import CYAML
     deinit { unsafe cyaml_free_parser(parser) }
 
     func next() throws(YAMLError) -> Event {
-        // SAFETY: The event's pointers are valid until the next call, and this method copies their contents.
+        // SAFETY: The event's pointers are valid until the next call of `cyaml_next_event`. This method copies the data
+        // that they point to before it returns.
         let event = unsafe cyaml_next_event(parser)
         let text = unsafe String(
             decoding: UnsafeBufferPointer(start: event.text, count: event.length), as: UTF8.self)

@@ -15,7 +15,8 @@ package struct YAMLParser {
     .map { "tag:yaml.org,2002:\($0)" }
 
     private let events: YAMLEventReader
-    /// The node of each anchor, with its expanded size and the number of levels below it.
+    /// Maps the name of each YAML anchor (`&name`) to the node that the anchor marks. `bytes` is the node's size with
+    /// all aliases expanded, and `height` is the number of nesting levels inside the node.
     private var anchors: [String: (node: YAMLNode, bytes: Int, height: Int)] = [:]
     private var expandedBytes = 0
     /// The greatest nesting depth reached so far inside the node that is being built.
@@ -115,7 +116,8 @@ package struct YAMLParser {
         }
     }
 
-    /// Returns a mapping's entries from its alternating keys and values. A key of the mapping overrides a merged key.
+    /// Returns the entries of a mapping. `nodes` has the mapping's keys and values in alternating order. If the merge
+    /// key `<<` imports a key that the mapping also defines itself, the mapping's own value is used.
     private static func entries(pairing nodes: [YAMLNode]) throws(YAMLError) -> [YAMLNode.Entry] {
         var (entries, merged) = ([YAMLNode.Entry](), [YAMLNode.Entry]())
         var lines: [String: Int] = [:]

@@ -18,8 +18,8 @@ final class MirrorCommand {
     typealias SourceFactory = (ClusterMirrorDefinition, Identifier) throws(MirrorError) ->
         MirrorSource
 
-    /// The backoff before the command retries a metadata change. The controller rejects the change if the mirror has
-    /// stored a new failover cut since the change was computed. The command then computes the change again.
+    /// The backoff before the command recomputes and resubmits a metadata change. The controller rejects a change if
+    /// the mirror has updated its own metadata since the command computed that change.
     private static let conflictBackoff = Duration.milliseconds(20)
     private static let conflictTimeout = Duration.seconds(10)
     /// The time for which a failover waits for the progress reports of all leaders, and the pause between two queries.
@@ -311,8 +311,8 @@ final class MirrorCommand {
         throw MirrorError((["Nothing has changed. \(rejection)"] + summary).joined(separator: "\n"))
     }
 
-    /// Starts to mirror the schema registry's topic. A rejection is only a warning, because the operator has not named
-    /// that topic, and the named topics are already being mirrored.
+    /// Starts to mirror the schema registry's topic. If that fails, the command only returns a warning, because the
+    /// operator has not asked for this topic, and the requested topics are already being mirrored.
     private func startSchemas() {
         var implied = command
         (implied.topics, implied.excludedTopics) = ([SchemaIDs.topic.text], [])
@@ -378,8 +378,8 @@ final class MirrorCommand {
                 if let problem = found.error?.description ?? found.value?.problem {
                     return reject(Self.uncheckedSource(problem))
                 }
-                // If the source topic is still read-only, only transaction markers can have been appended after the
-                // last failover cut.
+                // Compare the log end offsets only for the source topics that are writable again. A topic that is still
+                // read-only can have received only transaction markers since the failover.
                 let readOnly = Set((found.value?.configs ?? [:]).filter(\.value.isFenced).keys)
                 let writable = topics.filter { !readOnly.contains($0.name) }
                 completeFences(of: readOnly.sorted(), with: client) { [self] in
@@ -390,8 +390,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Changes the configs of the source cluster's read-only topics to record that their planned failover (`--switch`)
-    /// has completed. A failure is only a warning, because the topics stay read-only.
+    /// Marks the planned failover (`--switch`) as completed in the configs of the source cluster's read-only topics. If
+    /// this config change fails, the command only prints a warning, because the topics stay read-only anyway.
     private func completeFences(
         of topics: [Identifier], with client: SourceCluster, then: @escaping () -> Void
     ) {
@@ -416,8 +416,8 @@ final class MirrorCommand {
         of topics: [MirroredTopic], with client: SourceCluster, in topology: ClusterTopology
     ) {
         let sourceTopics = SourceTopic.all(in: topology)
-        // Expect each source partition to end at its last failover cut. A partition that the source cluster has added
-        // since that cut must be empty.
+        // Expect each source partition to end at the last failover offset that the mirror has stored for it. A
+        // partition that was added to the source cluster later has no such offset, and must be empty.
         let expected = topics.flatMap { topic in
             let cuts = topic.state.partitions
             return (0..<max(cuts.count, sourceTopics[topic.name]?.partitionCount ?? 0)).map {
@@ -456,8 +456,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Begins a failover. The command first waits until `deadline` for the progress reports of all partition leaders,
-    /// because a partition without a report loses the copied records beyond its stored failover offset.
+    /// Begins a failover after all partition leaders have reported their progress, or at `deadline`. Without a report,
+    /// the failover truncates a partition to the offset stored in the metadata, even if more records were copied.
     private func stop(until deadline: Instant) throws(MirrorError) {
         guard let choice = FailoverChoice(rawValue: command.failoverChoiceCode) else {
             throw MirrorError("The failover choice \(command.failoverChoiceCode) is not supported.")

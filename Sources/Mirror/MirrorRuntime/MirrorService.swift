@@ -79,8 +79,9 @@ final class MirrorService: ClusterMirrorService {
         }
     }
 
-    /// Returns the components for a mirror's current definition, and recreates them if the definition has changed. The
-    /// partitions keep being copied without interruption if only the topic patterns have changed.
+    /// Returns the `Worker` of a mirror. Creates a new `Worker` if the mirror's definition has changed. If only the
+    /// topic patterns have changed, the new `Worker` takes over the existing copier, so that copying is not
+    /// interrupted.
     private func worker(of name: Identifier) -> Worker? {
         guard var definition = manager.context.image.definition(ofMirror: name) else { return nil }
         // When comparing the definitions, ignore the list of selected topics that cannot be copied. The coordinator

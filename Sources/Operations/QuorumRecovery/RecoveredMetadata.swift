@@ -30,14 +30,13 @@ package struct RecoveredMetadata {
 
     /// Derives the records of the recovered snapshot from the surviving node's metadata image.
     ///
-    /// - Parameters:
-    ///   - end: The highest offset and the highest Raft term that the survivor has seen.
-    ///   - lostBrokers: The brokers whose replicas are assumed to be lost together with their controllers.
-    ///   - survivor: The node on which the quorum is recovered.
-    ///   - formerVoters: The voters of the lost quorum. Even a former voter that is still running may have lost its
-    ///     disk.
-    ///   - probedBrokers: The brokers that are listed in the metadata of the running brokers. `image` may lack these
-    ///     brokers.
+    /// - Parameter end: The highest offset and the highest Raft term that the surviving node has seen.
+    /// - Parameter lostBrokers: The brokers whose replicas are assumed to have been lost together with the controllers.
+    /// - Parameter survivor: The node on which the quorum is recovered.
+    /// - Parameter formerVoters: The voters of the lost quorum. Even a former voter that is still running may have lost
+    ///   its disk.
+    /// - Parameter probedBrokers: All brokers that the running brokers know of. Some of them may be missing from
+    ///   `image`.
     /// - Throws: A failure if an offset, an epoch or the next producer ID is too close to its maximum to be raised.
     package init(
         from image: MetadataImage, end: OffsetAndEpoch, lostBrokers: Set<BrokerID>,
@@ -59,9 +58,9 @@ package struct RecoveredMetadata {
                 records.append(.registerBroker(broker))
             case .partition(let partition):
                 var recovered = try recover(partition, in: image, lostBrokers)
-                // If all eligible replicas have lost their logs, the controller elects the last known leader. If that
-                // leader was a voter of the lost quorum, it may have lost its disk. Make the surviving node the last
-                // known leader instead.
+                // If all eligible replicas have lost their logs, the controller elects the last known leader. But if
+                // that leader was a voter of the old metadata quorum, it may have lost its disk. In that case, replace
+                // the last known leader with `survivor`, the node on which the quorum is being recovered.
                 if let last = recovered.lastKnownElr?.first, formerVoters.contains(BrokerID(last)),
                     partition.replicas.contains(survivor.rawValue), !lostBrokers.contains(survivor),
                     recovered.eligibleLeaderReplicas?.contains(last) == true,
@@ -112,9 +111,10 @@ package struct RecoveredMetadata {
         let surviving = complete.filter { !lostBrokers.contains(BrokerID($0)) }
         let lastLeader = stored.leader >= 0 ? stored.leader : stored.lastKnownElr?.first
         let isLastLeaderLost = lastLeader.map { lostBrokers.contains(BrokerID($0)) } ?? true
-        // If only one replica survives, that replica becomes the leader even if the stored metadata shows it outside
-        // the ISR. The metadata record that removed the replica from the ISR may never have been committed, for example
-        // if it was written during the controlled shutdown of the surviving node.
+        // If all ISR and ELR members and the last leader are lost, and exactly one other replica survives, that replica
+        // becomes the leader. The replica may really still have been in the ISR, because the metadata record that
+        // removed it may never have been committed. An example is a record that was written during the controlled
+        // shutdown of the surviving node.
         var onlyCopy: Int32?
         if surviving.isEmpty, isLastLeaderLost, let topic = image.topic(TopicID(stored.topicID)) {
             unavailablePartitions.append(TopicPartition(topic.name, stored.partitionID))

@@ -227,8 +227,8 @@ extension BrokerServer {
         }
     }
 
-    /// Returns the `RecoveryBranch` cases that log recovery went through when it opened the logs of the shard on
-    /// `loop`. Call this method only on `loop`.
+    /// Returns the decisions that log recovery made when it opened the logs that the event loop `loop` owns. Tests use
+    /// the result to measure their coverage. Call this method only on `loop`.
     public func recoveryBranches(on loop: any EventLoop) -> Set<RecoveryBranch> {
         guard let shard = shards.first(where: { $0.loop === loop }) else { return [] }
         return Set(
@@ -238,8 +238,8 @@ extension BrokerServer {
 
 extension Partition {
     fileprivate var fingerprint: ReplicaFingerprint {
-        // Copy `leader` only once. Each access copies the leader's state, and the simulator reads `fingerprint` after
-        // every event loop iteration.
+        // Read the `leader` property only once, because each read copies the leader's state. The cost matters, because
+        // the simulator reads `fingerprint` after every event loop iteration.
         let (leader, log) = (leader, log)
         return ReplicaFingerprint(
             key: key, isLeader: leader != nil,

@@ -9,11 +9,11 @@ internal import ServerCore
 internal import Synchronization
 internal import Telemetry
 
-/// The node's broker and controller listeners, like Kafka's `SocketServer`. It binds them at startup, and adds, moves
-/// and removes broker listeners when the dynamic config `listeners` changes.
+/// The manager of the node's broker and controller listeners, like Kafka's `SocketServer`. It binds the listeners at
+/// startup. It also adds, moves and removes broker listeners when the dynamic config `listeners` changes.
 ///
-/// The controller listeners listen at once, because the quorum needs them. The broker listeners listen only after
-/// `startListening`, so a starting broker accepts no client connection before it can serve requests.
+/// The controller listeners accept connections immediately, because the quorum needs them. The broker listeners accept
+/// connections only after `startListening`, so that no client connects before the broker can serve requests.
 final class SocketServer: ListenerManager {
     /// The switch that stops a closed listener from admitting the connections that it has already accepted.
     private final class Admission: Sendable {

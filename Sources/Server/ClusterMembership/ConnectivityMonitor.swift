@@ -115,9 +115,11 @@ final class ConnectivityMonitor {
 }
 
 extension PeerError {
-    /// True if the error shows that the request did not arrive at the expected broker. A failed TLS handshake or login
-    /// does not count. In a single-broker cluster, the broker may have no trust store and no credentials with which to
-    /// connect to itself.
+    /// True if the error shows that the request did not arrive at the expected broker.
+    ///
+    /// The only broker of a cluster sends such a request to itself, to test its own address. That broker may have no
+    /// trust store and no credentials for the connection. A failed TLS handshake or login therefore does not indicate a
+    /// wrong address.
     fileprivate var indicatesWrongAddress: Bool {
         switch self {
         case .disconnected(.failed(let error)): ![.insecure, .reset].contains(error.kind)

@@ -128,7 +128,8 @@ package final class ControlPlane {
         if let manager { attach(manager, to: driver) }
     }
 
-    /// The handles with which request handlers reach the Raft driver and the broker sessions without the metadata loop.
+    /// References to the Raft driver and to the brokers' heartbeat sessions. Request handlers use these references
+    /// directly, so that they need not wait for the event loop that runs the controller.
     package var quorumAccess: QuorumAccess {
         QuorumAccess(driver: quorum.driver, sessions: controller?.sessions)
     }

@@ -37,8 +37,11 @@ package struct PeerReachabilityReport: Equatable {
     }
 }
 
-/// An empty tagged field of the BrokerHeartbeat request, which makes the controller commit a record before it responds
-/// (`StallFencing`). Apache Kafka's controllers ignore the field, but they commit a no-op record twice a second.
+/// An empty tagged field of the BrokerHeartbeat request. The field makes the controller commit a metadata record before
+/// it responds. A broker with stalled storage uses the field to test whether the controller can still commit
+/// (`StallFencing`).
+///
+/// Apache Kafka's controllers ignore the field. However, they commit a no-op record twice a second anyway.
 package enum CommitRequest {
     package static let field = RawTaggedField(tag: 0x4d7b, data: .empty)
 }

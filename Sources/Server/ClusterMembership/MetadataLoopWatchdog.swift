@@ -9,11 +9,12 @@ internal import Telemetry
 /// of the whole process does not count as a hang.
 final class MetadataLoopWatchdog {
     private static let tickInterval = Duration.seconds(1)
-    /// The metadata loop counts as hung if it has not responded for this many one-second timer ticks. This is the
-    /// initial limit, which doubles after each hang.
+    /// The initial number of one-second timer ticks after which an unresponsive metadata loop counts as hung. The limit
+    /// doubles after each hang.
     static let initialTickLimit = 60
-    /// The upper bound for the number of timer ticks without a response after which the metadata loop counts as hung.
-    /// That number doubles after each hang, so that slow work is not abandoned and repeated forever.
+    /// The maximum value of `tickLimit`. The metadata loop counts as hung if it does not respond for `tickLimit` timer
+    /// ticks. `tickLimit` doubles after each hang, so that work which is merely slow is not abandoned and repeated
+    /// forever.
     private static let tickLimitMax = 600
 
     private let loop: any EventLoop

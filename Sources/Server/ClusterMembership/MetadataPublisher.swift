@@ -74,8 +74,9 @@ package final class MetadataPublisher {
     /// were stored up to this offset. While the replay of the log is below this offset, the replayed credentials are
     /// older and must not replace the shards' credentials.
     var storedEnd = OffsetAndEpoch(offset: .zero, epoch: .zero)
-    /// True once the replay of the metadata log has reached `storedEnd`. Also true once the replay has reached a record
-    /// of a later term, because a newer leader has then overwritten the end of the stored log.
+    /// True once the replay has passed all records that the local metadata log had at startup (`storedEnd`). A newer
+    /// quorum leader may have overwritten the last of these records. The value therefore also becomes true when the
+    /// replay reaches a record with a later epoch than `storedEnd`.
     private(set) var hasReplayedStoredLog = false
     /// True once the quorum has delivered committed metadata records. Until then, the metadata loaded from disk may
     /// lack recent ACLs.

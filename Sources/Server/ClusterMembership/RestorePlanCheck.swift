@@ -3,12 +3,12 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// The check that a restored node has the same restore point and replica placement as its cluster
-/// (docs/design/backup.md).
+/// The check that a node was restored from a backup with the same *restore plan* as the rest of its cluster
+/// (docs/design/backup.md). A restore plan consists of the restore point and the replica placement.
 ///
-/// A restore with an explicit cluster ID stores both values, called its plan, as a cluster config in the node's
-/// bootstrap records. The first controller writes its own bootstrap records to the metadata log, so that controller's
-/// plan is the cluster's plan.
+/// A restore with an explicit cluster ID stores the plan as a cluster config in each node's bootstrap records. The
+/// first active controller writes its own bootstrap records to the metadata log. That controller's plan thus becomes
+/// the cluster's plan.
 struct RestorePlanCheck {
     private var ownPlan: String?
 

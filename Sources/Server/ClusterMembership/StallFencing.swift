@@ -16,7 +16,8 @@ enum StallFencing: Equatable {
 
     /// Updates the state after a check of whether the broker's storage is stalled.
     ///
-    /// - Parameter isFenced: True if the broker is already fenced, and only has to stay fenced.
+    /// - Parameter isFenced: True if the broker is already fenced. If its storage is stalled, the broker then asks to
+    ///   stay fenced, without first testing whether the controller can commit a record.
     mutating func storageChecked(isStalled: Bool, isFenced: Bool, hasActivePeer: Bool) {
         if isStalled, isFenced || self == .requestingFence {
             self = .requestingFence
@@ -27,8 +28,10 @@ enum StallFencing: Equatable {
         }
     }
 
-    /// Handles the response to a heartbeat that made the controller commit a metadata record. Returns true if the
-    /// caller must now check again whether the storage is stalled.
+    /// Records that the controller has committed a test record. A broker with stalled storage requests this commit in a
+    /// heartbeat, to find out whether the controller could also commit the broker's fencing.
+    ///
+    /// - Returns: True if the caller must now check again whether the storage is stalled.
     mutating func commitConfirmed() -> Bool {
         guard self == .requestingCommit else { return false }
         self = .committed

@@ -21,7 +21,8 @@ package final class GroupCoordinator: Coordinator {
     package private(set) var stateMachine: GroupCoordinatorShard
     let streamsTopics: StreamsTopicCreator
     var subscribers = RegexSubscriberPrincipals()
-    /// The time at which `checkWaitingGroups` has first observed each wait that is still in progress.
+    /// The rebalances in which a group's members are waiting for this coordinator. Each value is the time at which
+    /// `checkWaitingGroups` first saw the members waiting.
     var waitStarts: [CoordinatorWait: Instant] = [:]
 
     init(_ partition: Partition, epoch: LeaderEpoch, coordinatorManager: CoordinatorManager) {

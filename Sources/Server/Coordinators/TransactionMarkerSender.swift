@@ -92,9 +92,11 @@ final class TransactionMarkerSender {
         for leader in leaders.sorted() { flush(leader) }
     }
 
-    /// If `marker` is a COMMIT marker for a deleted topic, reports the transaction's commit to the controller, so that
-    /// the marker can be written if the topic is undeleted (docs/design/replication.md). Returns false if the caller
-    /// must keep the marker and retry, because the cluster metadata does not contain that report yet.
+    /// Reports a transaction's commit to the controller if `marker` is a COMMIT marker for a deleted topic. The report
+    /// allows the marker to be written later if the topic is undeleted (docs/design/replication.md).
+    ///
+    /// - Returns: False if the cluster metadata does not contain the reported commit yet. The caller must then keep the
+    ///   marker and retry.
     private func recordCommitInDeletedTopic(_ marker: Marker) -> Bool {
         let order = marker.transaction.order
         guard order.isCommit, marker.attempts < Self.unrecordedCommitAttemptsMax,

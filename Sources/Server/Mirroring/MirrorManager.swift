@@ -27,7 +27,8 @@ package protocol ClusterMirrorService: AnyObject {
     func close()
 }
 
-/// The factory of a broker's `ClusterMirrorService` objects.
+/// A factory that creates a `ClusterMirrorService` for each shard of a broker. That service is the part of cluster
+/// mirroring that connects to the source clusters.
 public struct ClusterMirrorBackend: Sendable {
     let makeService: @Sendable (MirrorManager) -> any ClusterMirrorService
 
@@ -43,7 +44,8 @@ public struct ClusterMirrorBackend: Sendable {
 /// in a periodic pass until the work has succeeded. No pass runs while the cluster has no mirrored topic.
 package final class MirrorManager {
     private static let idleInterval = Duration.seconds(1)
-    /// The interval at which the mirrors' state is applied to the replicas while a topic fails over or fails back.
+    /// The interval between the manager's passes over the mirrored topics while a failover or a failback is in
+    /// progress. Each pass applies the topics' mirror state from the metadata to this shard's replicas.
     private static let busyInterval = Duration.milliseconds(25)
 
     package let context: ShardContext

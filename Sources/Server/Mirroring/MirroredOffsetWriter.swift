@@ -28,10 +28,12 @@ final class MirroredOffsetWriter {
     /// The leader epochs of this shard's active group coordinators and share coordinators, as of the latest call of
     /// `write(_:service:)`.
     private var coordinatorEpochs: [PartitionKey: LeaderEpoch] = [:]
-    /// The latest attempt to write each topic's group offsets. An entry is discarded if the topic's mirror state or the
-    /// coordinators change, so that the offsets are written again.
+    /// For each mirrored topic, the latest attempt to commit the consumer group offsets that were copied from the
+    /// source cluster. An entry is discarded if the topic's mirror state or the coordinators change, so that the
+    /// offsets are committed again.
     private var passes: [TopicID: Pass] = [:]
-    /// For each topic, the groups that had members in this cluster when the topic's copied offsets were last written.
+    /// For each topic, the consumer groups that had members in this cluster during the latest attempt to write the
+    /// group offsets from the source cluster.
     private(set) var groupsWithMembers: [TopicID: [Identifier]] = [:]
 
     init(_ replicaManager: ReplicaManager, _ coordinatorManager: CoordinatorManager) {
@@ -117,11 +119,11 @@ final class MirroredOffsetWriter {
             if let current {
                 let offset = current.offset.rawValue
                 if offset == wanted.offset, current.metadata == wanted.metadata { continue }
-                // A group that already consumes the mirrored topic keeps its own offset if that offset is ahead of the
-                // copied offset, and not beyond the offset at which the failover truncates the log. After a failback,
-                // the group's offset must also be beyond the records that both clusters shared. An offset within the
-                // shared records is not kept, because the group may have committed it together with output records that
-                // the failback has removed.
+                // A group that already consumes the mirrored topic keeps its own offset if all of the following hold:
+                // - The offset is ahead of the offset that was copied from the source cluster.
+                // - The offset is not beyond the point at which the failover truncates the log.
+                // - After a failback, the offset is beyond the records that both clusters shared. The group may have
+                //   committed a lower offset together with output records that the failback has removed.
                 let cut = state.partitions[Int(wanted.index)]
                 let isOwnProgress = offset > max(wanted.offset, cut.sharedEndOffset)
                 if hasMembers, isOwnProgress, offset <= cut.endOffset { continue }
@@ -131,8 +133,9 @@ final class MirroredOffsetWriter {
             (entry.offset, entry.metadata) = (Offset(wanted.offset), wanted.metadata)
             request.entries.append(entry)
         }
-        // Submit the offset commit even if it has no entries. The coordinator responds only after the group's earlier
-        // writes are replicated, and the topic's offsets must not count as written until then.
+        // Submit the offset commit even if it has no entries, in order to wait for replication. The coordinator
+        // responds only after the group's earlier writes are replicated. Until then, the mirror must not treat the
+        // group's offsets for this topic as written.
         commit(request, with: coordinator, in: pass)
     }
 
@@ -141,8 +144,8 @@ final class MirroredOffsetWriter {
     private func lowerOffsetsBeyondCut(
         of topic: TopicImage, _ state: MirroredTopicState, in pass: Pass
     ) {
-        // During a failback, the lowered offsets get the start time of the failback as their commit time. If they had
-        // the current time, `rewindDivergentOffsets` would mistake them for commits made after the failback.
+        // During a failback, commit the new group offsets with the start time of the failback as their timestamp. With
+        // the current time, `rewindDivergentOffsets` would assume that the group had committed them after the failback.
         let isDivergent = state.phase == .logTruncation && state.failbackTimeMs >= 0
         let time = isDivergent ? Timestamp(state.failbackTimeMs) : nil
         moveOffsets(of: topic, state, time: time, in: pass) { _, index, current in
@@ -162,12 +165,12 @@ final class MirroredOffsetWriter {
         }
     }
 
-    /// Moves a group's committed offset back to the log start offset if two conditions hold: the offset was committed
-    /// in this cluster before a failback, and the source cluster has no offset for that group and partition.
+    /// Rewinds consumer groups to the log start offset after a failback. A committed offset is rewound if it was
+    /// committed in this cluster before the failback, and the source cluster has no offset for that group and
+    /// partition.
     ///
-    /// Such a group began to consume the partition only after the failover that preceded the failback. The failback has
-    /// removed the output records that the group's application has produced since that failover, so the group must
-    /// process its input again.
+    /// Such a group began to consume the partition between the failover and the failback. The failback has removed the
+    /// output that the group's application wrote in that period, so the group must process its input again.
     private func rewindDivergentOffsets(
         of topic: TopicImage, _ state: MirroredTopicState,
         except groups: [MirroredGroupOffsets.Group], in pass: Pass, isCopied: (Identifier) -> Bool

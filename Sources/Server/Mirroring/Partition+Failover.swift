@@ -59,7 +59,8 @@ extension Partition {
 /// The properties of a leader's log that a cluster mirror needs in order to plan a failover, for example in order to
 /// choose the offsets at which the failover truncates the logs.
 extension Partition {
-    /// The highest producer ID in the log's producer state that a controller has assigned.
+    /// The highest controller-assigned producer ID in the log's producer state. The value ignores the IDs that
+    /// producers have chosen themselves (see `ProducerID.firstSelfAssigned`).
     package var highestAssignedProducerID: ProducerID {
         log.producers?.sortedEntries.last { $0.producerID < ProducerID.firstSelfAssigned }?
             .producerID ?? .none

@@ -36,8 +36,9 @@ package final class PartitionGauges {
     /// The number of gauge refreshes between log size updates, which are costly because they sum over all segments.
     private static let roundsBetweenSizes = 10
     private var round = 0
-    /// A newly elected replica of a tiered topic compares its log with the remote segments before it leads. If that
-    /// comparison lasts longer than this number of gauge refreshes, the replica counts as unusable.
+    /// How long a newly elected leader of a tiered topic may take to compare its log with the remote segments. The unit
+    /// is the interval at which the gauges are refreshed. If the comparison takes longer, the metrics and the health
+    /// checks report the log as unusable.
     private static let remoteCheckRoundsMax = 30
     /// For each partition whose log is currently unusable, the number of consecutive refreshes of the gauges during
     /// which that log has been unusable.

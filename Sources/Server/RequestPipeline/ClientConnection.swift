@@ -274,8 +274,8 @@ package final class ClientConnection: ConnectionHandler {
         for fetch in parkedFetches { fetch.interrupt() }
     }
 
-    /// Records for the health checks that a client has sent its first Produce, Fetch or ShareFetch request. Clients
-    /// send these requests only to an advertised address, so such a request proves that the address is reachable.
+    /// Notifies the health checks when a client sends its first Produce, Fetch or ShareFetch request. Clients send
+    /// these requests only to an advertised address, so such a request proves that the address is reachable.
     private func recordAsClient(if header: RequestHeader) {
         let api = header.apiKey
         guard api == .produce || api == .fetch || api == .shareFetch else { return }

@@ -79,9 +79,9 @@ struct CommittedLog {
 
     /// Discards the committed records from `offset` on, as if they had never been written.
     ///
-    /// This method differs from `forget` for a compacted log. After `forget`, the checker still allows compaction to
-    /// remove an earlier record whose key a discarded record has overwritten. After `rewind`, such a removal is a
-    /// violation.
+    /// This method differs from `forget` only for a compacted log. Suppose that a remaining record has the same key as
+    /// a discarded record. After `forget`, compaction may still remove the remaining record. After `rewind`, the
+    /// checker reports that removal as a violation.
     mutating func rewind(to offset: Offset) {
         forget(from: offset)
         records = records?.withoutForgottenKeys

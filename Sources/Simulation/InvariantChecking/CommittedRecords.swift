@@ -22,14 +22,17 @@ struct CommittedRecords {
         for record in more { if let key = record.key { newest[key] = record.offset } }
     }
 
-    /// Discards the records from `offset` on. The checker still allows compaction to remove an earlier record whose key
-    /// a discarded record has overwritten, because a replica may already have removed that earlier record.
+    /// Discards the records from `offset` on.
+    ///
+    /// A discarded record may have the same key as an earlier record, so a replica's compaction may already have
+    /// removed the earlier record. The checker therefore continues to allow the earlier record to be missing.
     mutating func forget(from offset: Offset) {
         records.removeSubrange(firstIndex(from: offset)...)
     }
 
-    /// A copy of these committed records that has no trace of the records that `forget` has discarded. With this copy,
-    /// the checker allows compaction to remove a record only if a later record in the copy has the same key.
+    /// A copy in which the records that `forget` has discarded no longer count as newer values of their keys. With this
+    /// copy, the checker allows compaction to remove a record only if the copy still contains a later record with the
+    /// same key.
     var withoutForgottenKeys: CommittedRecords {
         var result = CommittedRecords()
         result.append(records)

@@ -108,8 +108,9 @@ struct HandOverInvariants {
             disk.durableBytes(of: "\(path)/leader-epoch-checkpoint"), durable[...])
     }
 
-    /// Returns a description of a mismatch between a leader epoch checkpoint file and the log's batches, or nil. The
-    /// file has no entries for the batches below the log start offset.
+    /// Checks a leader epoch checkpoint file against the log's batches. Returns a description of the first mismatch, or
+    /// nil if there is no mismatch. The check skips the batches before the file's first entry, because the file does
+    /// not cover offsets below the log start offset.
     private func problemOfEpochs(_ file: SharedBytes?, _ batches: ArraySlice<BatchFingerprint>)
         -> String?
     {

@@ -61,7 +61,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// Every batch that a replica counts as durable is in a synced segment, or in a journal entry that the journal
     /// still retains.
     case durableIsSynced
-    /// The batches that the logs of one directory keep only in memory fit into that directory's budget.
+    /// The batches that are only in memory, and not yet in a segment file, never exceed the size limit of their log
+    /// directory (`TailBudget`).
     case tailsStayWithinBudget
     /// All replicas are byte-identical below their high watermarks.
     case logsMatch
@@ -124,9 +125,10 @@ public enum Invariant: String, CaseIterable, Sendable {
     case noObjectsLeak
     /// No broker uploads to a bucket that belongs to another cluster.
     case foreignBucketsAreUntouched
-    /// An unclean election loses no record that was uploaded to tiered storage. The exception is an election in which
-    /// `__remote_log_metadata` is unavailable and the new leader's log shows no sign of data loss
-    /// (docs/design/tiered-storage.md).
+    /// An unclean election loses no record that was uploaded to tiered storage (docs/design/tiered-storage.md).
+    ///
+    /// There is one exception. Uploaded records may be lost if `__remote_log_metadata` is unavailable during the
+    /// election, and the new leader cannot tell from its own log that it lacks records.
     case uncleanElectionKeepsUploads
     /// A replica whose remote segments are missing from the metadata topic neither uploads nor deletes segments.
     case lostMetadataStopsTiering

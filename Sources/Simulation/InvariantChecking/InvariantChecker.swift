@@ -193,7 +193,7 @@ public final class InvariantChecker {
             partitions.deletions[topicPartition] ?? .zero, offset)
     }
 
-    /// Returns the highest offset below which a client has requested the deletion of records.
+    /// Returns the highest log start offset that a client has requested with DeleteRecords.
     package func requestedStart(of topicPartition: TopicPartition) -> Offset {
         partitions.deletions[topicPartition] ?? .zero
     }

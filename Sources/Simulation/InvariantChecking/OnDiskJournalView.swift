@@ -7,8 +7,8 @@ internal import SimulatedIO
 /// The checker's view of the journal entries of one log directory that would survive a power loss. It is updated
 /// incrementally.
 final class OnDiskJournalView {
-    /// A record batch in a journal entry that the journal still retains. `groupPosition` is the journal position of the
-    /// entry's group. A group consists of the entries that the journal writes and syncs together.
+    /// A record batch that the journal still retains. The journal writes and syncs several entries together, and
+    /// `groupPosition` is the journal position of the write that contained this batch.
     struct Batch {
         let groupPosition: Int
         let view: RecordBatchView
@@ -99,8 +99,8 @@ final class OnDiskJournalView {
                         fingerprint: BatchFingerprint(batch)))
             }
         } catch {
-            // Skip the rest of an entry that cannot be parsed. The durability checks then report its batches as
-            // missing.
+            // Skip the rest of a journal entry that cannot be parsed. The durability checks then report the skipped
+            // batches as missing.
         }
     }
 }

@@ -36,16 +36,17 @@ final class OnDiskLogView {
     private let path: String
     private let depth: ContentView
     private let journal: OnDiskJournalView?
-    /// The cached header of the log's manifest file, as it would be after a power loss. `file` and `version` identify
-    /// the content from which the header was decoded.
+    /// A cache of the decoded header of the log's manifest file. The header is decoded from the file's durable bytes,
+    /// which would survive a power loss. `file` and `version` record which file was decoded, and which version of that
+    /// file.
     private var manifest: (file: DiskFile, version: Int, head: ManifestHead?)?
     private var directory: DiskDirectory?
     private var version: Int?
     private var segments: [SegmentFingerprints] = []
     /// The segments that `refresh` must parse again. Closed segments change too, for example in a journal replay.
     private var changedSegments: [SegmentFingerprints] = []
-    /// The batches that the running process kept in memory when the checker last observed the log, and the directory in
-    /// which the log was at that time.
+    /// The batches that the simulated server buffered in memory for this log, and the partition directory that held the
+    /// log. Both values are from the checker's last observation of the log.
     private var tail: (directory: DiskDirectory?, batches: [OnDiskJournalView.Batch]) = (nil, [])
 
     /// Creates a view of one partition's log on a simulated disk.
@@ -85,8 +86,7 @@ final class OnDiskLogView {
     /// The size in bytes of the batches that the log kept in memory (its tail) when the checker last observed the log.
     private(set) var tailBytes = 0
 
-    /// Returns the size in bytes of the log's in-memory batches (its tail) that have not been written to the segment
-    /// file yet.
+    /// Returns the size in bytes of the batches that the log holds in memory and has not written to a segment file yet.
     func unwrittenTailBytes() -> Int {
         refresh()
         guard tail.directory != nil, tail.directory === directory else { return 0 }
@@ -331,8 +331,8 @@ final class OnDiskLogView {
         }
     }
 
-    /// Returns a segment that has not been parsed yet, and subscribes to its file, so that each change marks the
-    /// segment for parsing again.
+    /// Creates an unparsed `SegmentFingerprints` object for the segment file in `row`, and starts to observe that file.
+    /// Whenever the file changes, the object is marked as needing to be parsed again.
     private func observe(_ row: SegmentFileIndex.Row) -> SegmentFingerprints {
         let segment = SegmentFingerprints(row)
         let markChanged = { [weak self, weak segment] (position: Int) in

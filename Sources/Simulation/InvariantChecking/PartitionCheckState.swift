@@ -53,8 +53,8 @@ final class PartitionCheckState {
     var removedAtEpoch: [BrokerID: PartitionEpoch] = [:]
     /// For each node, the end offset of the records that were committed while the node was in the ISR.
     var replicatedEnds: [BrokerID: Offset] = [:]
-    /// For each node, the highest high watermark that the node has reached as a follower with all earlier records
-    /// durable on its disk. The node need not have been in the ISR.
+    /// For each node, the highest high watermark that the node has reached as a follower, whether or not it was in the
+    /// ISR. A high watermark counts only once all records below it are durable on the node's disk.
     var followedEnds: [BrokerID: Offset] = [:]
     /// The log directory in which each node's replica was last observed.
     var lastDirectories: [BrokerID: String] = [:]
@@ -73,8 +73,9 @@ final class PartitionCheckState {
     var deletedAtEpoch: PartitionEpoch?
     /// True if the controller has ever elected a leader that was neither in the ISR nor in the ELR.
     var hadUncleanElection = false
-    /// True if a replica has become the leader while its log still needed a rebuild because it had missed a compaction.
-    /// As in Apache Kafka, consumers may then receive deleted keys and aborted records (decision 0350).
+    /// True if a replica with an outdated log has become the leader. A log is outdated if compaction removed tombstones
+    /// or transaction markers before the replica could fetch them. As in Apache Kafka, consumers of such a leader may
+    /// receive deleted keys and aborted records (decision 0350).
     var hadOutdatedLeader = false
     /// The receiver of the result of an unclean election that a client has requested. Nil if none is allowed.
     var onUncleanElection: ((UncleanElectionResult) -> Void)?
@@ -85,7 +86,7 @@ final class PartitionCheckState {
     /// For each node that has lost the end of its log, the log end offset before the loss. The entry is removed when
     /// the replica leads or has caught up with a leader.
     var endsBeforeLoss: [BrokerID: Offset] = [:]
-    /// True if a replica has become the leader without the records that its disk had lost.
+    /// True if a replica lost the end of its log, and then became the leader while it still lacked the lost records.
     var hadLeaderWithLostEnd = false
 
     init(_ name: TopicPartition) { self.name = name }

@@ -12,8 +12,8 @@ extension PartitionInvariants {
         guard !track.isVolatile, !track.corruptReplicas.contains(node),
             !track.removedReplicas.contains(node), before.directory == after.directory
         else { return }
-        // Skip the check if the topic was deleted and undeleted in the meantime. A replica then starts with an empty
-        // log if its broker cannot restore the log that it kept after the deletion.
+        // Skip the check if the topic was deleted and undeleted since the observation `before`. After an undeletion, a
+        // replica may start with an empty log, because its broker may be unable to restore the deleted log.
         if let deleted = track.deletedAtEpoch, before.partitionEpoch <= deleted { return }
         // If the node's disk was replaced or restored, only its own high watermark shows which records it has.
         let replicated = exempted.contains(node) ? .zero : track.replicatedEnds[node] ?? .zero

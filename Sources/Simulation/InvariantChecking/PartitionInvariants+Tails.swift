@@ -27,16 +27,16 @@ extension PartitionInvariants {
         checkDurableEnd(status, on: node, visible: visible, durable: durable)
     }
 
-    /// Checks the batches that the replica counts as durable although they are beyond the synced part of its segments.
-    /// Each of these batches must be in a journal entry that the journal still retains.
+    /// Checks that the journal still holds every batch that the replica counts as durable but has not synced in its
+    /// segment files.
     private func checkDurableEnd(
         _ status: LocalReplicaStatus, on node: BrokerID, visible: OnDiskLogView,
         durable: OnDiskLogView
     ) {
         durable.refresh()
         let start = max(durable.writtenEnd, status.logStartOffset)
-        // Skip a compacted log. The batches that compaction removes disappear for readers before their removal is
-        // durable, so the two views of the log can differ.
+        // Skip a compacted log, because its `visible` and `durable` batches may legitimately differ. When compaction
+        // removes a batch, readers stop seeing the batch before the removal is durable.
         guard start < status.durableEnd, !status.isCompacted else { return }
         let range = start..<status.durableEnd
         guard durable.fingerprints(in: range) != visible.fingerprints(in: range) else { return }
@@ -52,8 +52,8 @@ extension InvariantChecker {
     /// The limits for the batches that logs keep in memory (their tails). All tails of a node may use at most
     /// `bytesMax` bytes. The tails of one log directory may use at most the disk size divided by `diskDivisor`.
     private static let tailBudget = (bytesMax: 64 << 20, diskDivisor: 64)
-    /// The fixed number of bytes that the budget charges for each log that keeps batches in memory, in addition to the
-    /// size of these batches.
+    /// The fixed overhead in bytes for each log that keeps batches in memory. Both this overhead and the size of the
+    /// batches count toward the memory limit `tailBudget`.
     private static let tailBlockSize = 4_096
 
     /// Checks the memory budget of one log directory. The batches that the directory's logs keep in memory (their

@@ -34,9 +34,11 @@ extension PartitionInvariants {
                 epochStart: status.newestEpochStart ?? status.logEndOffset, keptEnd: keptEnd))
     }
 
-    /// Updates `followedEnds` if a follower has appended records between the observations `before` and `after`. A
-    /// follower syncs its log before it fetches again. The new records therefore prove that all records below the high
-    /// watermark in `before` are durable on that follower.
+    /// Updates the offset below which a follower's records are known to be durable (`followedEnds`).
+    ///
+    /// A follower syncs its log before each fetch. If its log has grown between the observations `before` and `after`,
+    /// the follower has fetched again, and has therefore synced. All records below the high watermark in `before` are
+    /// then durable on that follower.
     func recordFollowedEnd(
         from before: PartitionCheckState.ReplicaObservation,
         to after: PartitionCheckState.ReplicaObservation, on node: BrokerID,
@@ -54,8 +56,8 @@ extension PartitionInvariants {
     ) {
         guard !exempted.contains(leader) else { return }
         let inSyncEnd = track.replicatedEnds[leader] ?? .zero
-        // Use the offset that the new leader had reached as a follower only if it still has the same log. A
-        // reassignment or the deletion of the topic may have removed that log.
+        // `followedEnds` has the offset that the new leader reached while it was a follower. Ignore that offset if a
+        // reassignment or the deletion of the topic may have removed the broker's log since then.
         let hasSameLog = !track.removedReplicas.contains(leader) && track.deletedAtEpoch == nil
         let replicatedEnd = max(inSyncEnd, hasSameLog ? track.followedEnds[leader] ?? .zero : .zero)
         // Compare the records only below `inSyncEnd`. Above that offset, the replica was outside the ISR, so compaction

@@ -48,9 +48,11 @@ package final class TieredStorageInvariants {
     private var partitions: [TopicPartition: PartitionState] = [:]
     private var segments: [TopicPartition: [RemoteSegmentName: Segment]] = [:]
     package private(set) var uploadCount = 0
-    /// Returns true while the clock of any broker is ahead. A broker uses its own clock for the start of the grace
-    /// period before it removes a deleted segment. The segment's objects may therefore stay in the bucket for longer
-    /// than usual after that clock has been corrected.
+    /// Returns true while the clock of any broker is ahead of the simulated time.
+    ///
+    /// A broker waits for a grace period before it removes a deleted segment from the bucket, and takes the start of
+    /// that period from its own clock. If the clock is ahead and is later corrected, the segment stays in the bucket
+    /// for longer than usual.
     package var isClockAhead: () -> Bool = { false }
 
     package init(_ store: SimulatedObjectStore, report: @escaping (Invariant, String) -> Void) {

@@ -57,8 +57,8 @@ public final class TransactionHistory {
         }
         commitCount += 1
         guard let entry = entries[name] else { return }
-        // The earlier transactions of this transactional ID are now finished, because a coordinator accepts a commit
-        // only after it has written the markers of these transactions.
+        // This transaction has committed, so all earlier transactions with the same transactional ID are finished. A
+        // coordinator writes the markers of the earlier transactions before it accepts a new commit.
         if let index = unfinished[entry.transactionalID]?.firstIndex(of: name) {
             unfinished[entry.transactionalID]?.removeFirst(index)
         }

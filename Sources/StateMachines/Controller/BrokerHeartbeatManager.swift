@@ -177,8 +177,9 @@ struct BrokerHeartbeatManager: Sendable {
         return state.missedDeadline ?? (state.deadline <= now ? state.deadline : nil)
     }
 
-    /// Postpones the fencing of a broker until `deadline`. The broker's session has already expired, and still counts
-    /// as expired until the broker's next heartbeat.
+    /// Postpones the fencing of a broker until `deadline`, although the broker's session has already expired. This
+    /// method does not renew the session: `expiry(of:at:)` still returns the original expiry time until the broker's
+    /// next heartbeat.
     mutating func postponeFencing(of broker: BrokerID, until deadline: Instant) {
         guard var state = heartbeatStates[broker] else { return }
         (state.missedDeadline, state.deadline) = (state.missedDeadline ?? state.deadline, deadline)

@@ -14,12 +14,12 @@ extension Controller {
     /// The gap between the highest mirrored producer ID and the next ID that this cluster assigns after a failover. The
     /// gap skips the IDs of the source cluster's producers whose records the mirror has not copied.
     static let failoverProducerIDMargin: Int64 = 1_000_000_000
-    /// If the highest mirrored producer ID is in this range, a failover raises this cluster's next producer ID above
-    /// that ID.
+    /// The range of mirrored producer IDs that a failover can skip. To skip them, the controller raises this cluster's
+    /// next producer ID above the highest mirrored producer ID.
     ///
-    /// A client of the source cluster can choose a producer ID above this range. A failover does not skip past such an
-    /// ID, because the controller's IDs would then reach the range that starts at `ProducerID.firstSelfAssigned`, from
-    /// which the controller must never allocate.
+    /// A client of the source cluster can choose a producer ID above this range. In that case the controller skips no
+    /// IDs. Otherwise its next ID could reach `ProducerID.firstSelfAssigned`, and the controller must never allocate
+    /// that ID or a higher ID.
     private static let skippedProducerIDs: Range<Int64> = 0..<1 << 61
     /// The highest leader epoch that a cluster mirror may request for a partition. The limit leaves enough epochs for
     /// later elections, so that the epoch cannot overflow.
@@ -124,8 +124,10 @@ extension Controller {
                 if Self.skippedProducerIDs.contains(state.maxProducerID) {
                     draft.reserveProducerIDs(upTo: state.maxProducerID)
                 } else if state.maxProducerID >= 0 {
-                    // The highest mirrored producer ID is too large to skip. This cluster may therefore later assign an
-                    // ID that a mirrored producer has used, so the partition leaders must reset their producer state.
+                    // Normally, the controller continues to assign producer IDs above the highest mirrored producer ID.
+                    // Here that ID is too close to the controller's upper limit. The controller may therefore later
+                    // assign an ID that a mirrored producer has used, so the partition leaders must reset their
+                    // producer state.
                     state.firstUnassignedProducerID = ProducerID.firstSelfAssigned.rawValue
                 }
             }

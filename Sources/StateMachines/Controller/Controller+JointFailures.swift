@@ -11,11 +11,11 @@ extension Controller {
     /// The longest time by which the controller delays fencing a broker, while it waits to learn whether the other
     /// members of the broker's ISRs have failed too.
     static let jointFailureWaitMax = Duration.seconds(2)
-    /// The interval at which the controller checks whether it can fence a broker whose fencing it has delayed.
+    /// While the controller delays the fencing of a broker, it checks at this interval whether the delay can end.
     static let jointFailureCheckInterval = Duration.milliseconds(20)
 
-    /// Returns the brokers that may have failed together with `broker`. This method considers each ISR that contains
-    /// `broker` and in which no other member is known to be alive, and returns the other members of these ISRs.
+    /// Returns the brokers that may have failed together with `broker`. The method looks at each ISR that contains
+    /// `broker`. If all other members of that ISR have missed their heartbeats, the result includes these members.
     func silentPeers(of broker: BrokerID, now: Instant) -> Set<BrokerID> {
         guard image.hasEligibleLeaderReplicas, let liveness = active?.liveness else { return [] }
         // Consider only Martlet brokers. An Apache Kafka broker sends heartbeats less often, so a missing heartbeat
@@ -34,9 +34,9 @@ extension Controller {
         return peers.subtracting([broker])
     }
 
-    /// Fences a broker whose session has expired, together with the other members of its ISRs that seem to have failed
-    /// at the same time (`silentPeers`). If the session of such a member has not expired yet, this method postpones the
-    /// fencing for up to `jointFailureWaitMax`.
+    /// Fences a broker whose session has expired. Also fences the brokers that share an ISR with it and seem to have
+    /// failed at the same time (`silentPeers`). If one of these other brokers still has a valid session, this method
+    /// postpones the fencing for up to `jointFailureWaitMax`.
     mutating func fenceExpiredBroker(_ broker: BrokerID, now: Instant)
         -> ControllerResult<TimerTaskOutcome>
     {

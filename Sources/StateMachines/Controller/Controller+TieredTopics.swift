@@ -24,8 +24,8 @@ extension Controller {
         }
     }
 
-    /// Returns the topic ID that a request has chosen for a topic that is created from existing remote segments. Throws
-    /// if the cluster has already used that ID.
+    /// Returns the ID for a new topic that is created from existing remote segments. The request specifies this ID.
+    /// Throws if the ID is invalid, or if the cluster has already used it.
     func attachedID(of topic: NewTopic, _ draft: MetadataDraft) throws(ControllerError) -> TopicID {
         // Kafka reserves the IDs whose upper half is zero.
         guard let (id, epoch) = topic.attachment, id.uuid.high != 0, epoch > .zero,

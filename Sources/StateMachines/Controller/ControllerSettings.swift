@@ -14,9 +14,8 @@ public struct ControllerSettings: Sendable {
     /// The session timeout of an Apache Kafka broker. This is Kafka's default, as Kafka brokers send a heartbeat every
     /// 2 s.
     public var kafkaSessionTimeout: Duration = .seconds(9)
-    /// How long the controller reserves the ID of a broker that has stopped sending heartbeats but whose heartbeat
-    /// connection is still open. During that time, a process at another address cannot register with the ID
-    /// (docs/design/replication.md).
+    /// How long the controller reserves a broker's ID if the broker stops sending heartbeats but keeps its connection
+    /// open. During that time, a process at another address cannot register with that ID (docs/design/replication.md).
     public var silentBrokerIDRetention: Duration = .seconds(30)
     /// The time that a broker has to send a heartbeat on a new connection after losing one (decision 0004).
     public var connectionGrace = connectionGrace

@@ -24,7 +24,7 @@ public struct JournalEntry: Hashable, Sendable {
     public var source: Source
     /// The base offset of the segment to which the entry's record batches were appended.
     public var segment: Offset
-    /// The byte position of the first batch in the segment file.
+    /// The byte position in the segment file at which this entry's batches start.
     public var position: Int
     /// The offsets of the batches.
     public var offsets: Range<Offset>
@@ -41,7 +41,7 @@ public struct JournalEntry: Hashable, Sendable {
         self.batches = batches
     }
 
-    /// The byte position after the last batch in the segment file.
+    /// The byte position in the segment file at which this entry's batches end.
     public var endPosition: Int { position + batches.count }
 
     // MARK: Encoding

@@ -11,11 +11,11 @@ public import Bytes
 /// position, and a group that an earlier broker process wrote has a different salt.
 public enum JournalGroup {
     static let headerSize = 16
-    /// The largest size of a journal group in bytes.
+    /// The maximum size in bytes of a group of journal entries that are written and synced together.
     static let sizeMax = 1 << 20
 
-    /// A block of unused sectors. Each part of the journal's ring buffer is filled with these blocks before its first
-    /// use.
+    /// A block of journal sectors that have valid checksums but contain no data. Each part of the journal's ring buffer
+    /// is filled with these blocks before its first use.
     public static let unusedBlock: SharedBytes = {
         let block = SharedBytes([UInt8](repeating: 0, count: JournalHeader.blockSize))
         JournalSector.storeChecksums(in: block, usedBytes: 0)
@@ -38,7 +38,8 @@ public enum JournalGroup {
         JournalHeader.blockSize / JournalSector.size * JournalSector.payloadSize
     }
 
-    /// Encodes the journal entries of one sync as a group.
+    /// Encodes the journal entries that one sync writes. The result is one *group*: a header, followed by the entries
+    /// and padding.
     ///
     /// - Parameter entries: Buffers that each contain whole entries, as `JournalEntry.encode` writes them.
     public static func encode(_ entries: [SharedBytes], at position: Int, salt: UInt32)

@@ -7,23 +7,26 @@ public import Bytes
 /// were written before it with the current `salt`, so a position never repeats. The position modulo the capacity is the
 /// group's byte offset in the ring buffer.
 public struct JournalHeader: Hashable, Sendable {
-    /// The size in bytes of the journal file's header area. Each group of entries is also padded to a multiple of this
-    /// size, because the kernel can write whole pages without first reading them from the disk.
+    /// The size in bytes of the journal file's header area.
+    ///
+    /// Each write of journal entries is also padded to a multiple of this size, so that the write covers only whole
+    /// pages. To write only a part of a page, the kernel may first have to read that page from the disk.
     public static let blockSize = 4_096
     /// The smallest capacity in bytes of a usable ring buffer.
     public static let capacityMin = 16 * blockSize
     /// The largest capacity of the journal's ring buffer in bytes.
     public static let capacityMax = 1 << 32
     private static let encodedSize = 29
-    /// The version of the format in which the ring buffer stores groups of entries. In this format, each group is a
-    /// sequence of `JournalSector`s.
+    /// The version of the on-disk format of journal entries. In this version, the entries that are written together are
+    /// stored as a sequence of `JournalSector`s.
     private static let groupFormat: UInt8 = 1
 
     /// The random initial value for the checksum of each group of journal entries. Each broker process uses a new salt,
     /// so the groups that earlier processes wrote fail the checksum. The salt also prevents a client from writing
     /// records that replay would mistake for a group.
     public var salt: UInt32
-    /// The size of the ring in bytes. It is a multiple of `blockSize`, and zero if the journal is disabled.
+    /// The size in bytes of the ring buffer that stores the journal's entries. The size is a multiple of `blockSize`,
+    /// and is zero if the journal is disabled.
     public private(set) var capacity: Int
     /// The journal position of the first group of entries that replay must read. No log needs the earlier groups, so
     /// their space can be reused.
@@ -40,8 +43,8 @@ public struct JournalHeader: Hashable, Sendable {
         self.capacity = rounded < Self.capacityMin ? 0 : rounded
     }
 
-    /// Returns true if this version of Martlet can read the journal format that the encoded header `bytes` specifies.
-    /// That format determines how the ring buffer stores groups of entries.
+    /// Returns true if this version of Martlet supports the journal's format version. `bytes` is the encoded journal
+    /// header, which contains that format version.
     public static func hasKnownGroupFormat(_ bytes: SharedBytes) -> Bool {
         bytes.count >= encodedSize && bytes[20] == groupFormat
     }

@@ -1,11 +1,14 @@
 public import Bytes
 
-/// A cursor over the groups that a journal still keeps. A group holds the journal entries of one sync. The cursor
-/// distinguishes the end of the journal from damage.
+/// A cursor over the entries that a journal still keeps. The cursor reads the entries in groups. Each group consists of
+/// the entries that were written and synced together.
 ///
-/// The broker writes a group only after the previous group was synced, so a power loss can tear only the newest group.
-/// An invalid group therefore indicates damage if a valid group follows it. An invalid group also indicates damage if
-/// it has an invalid sector, because a power loss cannot tear a sector.
+/// When the cursor finds an invalid group, it decides whether the journal ends there or is damaged. The journal is
+/// damaged in two cases:
+/// - A valid group follows the invalid group. The broker writes a group only after it has synced the previous group, so
+///   a power loss can leave only the newest group incomplete.
+/// - A disk sector of the group has a wrong checksum. A power loss cannot cause that, because a disk writes each sector
+///   atomically.
 public struct JournalScanner: Sendable {
     /// After the scanner has found an invalid group of journal entries, it searches this many further bytes for a valid
     /// group.
@@ -18,7 +21,8 @@ public struct JournalScanner: Sendable {
     }
 
     public let header: JournalHeader
-    /// The journal position after the last valid group of entries that the scanner has found.
+    /// The position in the journal up to which the scanner has found valid entries. The scanner reads entries in
+    /// groups, one group for each sync, so this position is the end of the last valid group.
     private var end: Int
     /// True if the scanner has found a damaged group of journal entries. The entries of that group are lost.
     public private(set) var isDamaged = false
@@ -62,15 +66,15 @@ public struct JournalScanner: Sendable {
             if position == end, hasDamagedSector(sectors, expectedBytes: expectedBytes) {
                 isDamaged = true
             }
-            // The read is beyond the end of the file. The file grows as the ring is first filled, so no group can
-            // follow.
+            // An empty read means that the scan has reached the end of the file, so no more journal entries can follow.
+            // The journal is a ring buffer, and its file is shorter than the ring until the ring has been filled once.
             guard !sectors.isEmpty else { return nil }
         }
         return nil
     }
 
-    /// Returns true if `sectors`, which follow the journal's last valid group, include an invalid sector that a power
-    /// loss cannot explain.
+    /// Returns true if `sectors` include an invalid sector that a power loss cannot explain. `sectors` are the disk
+    /// sectors that follow the journal's last valid entries.
     private func hasDamagedSector(_ sectors: SharedBytes, expectedBytes: Int) -> Bool {
         stride(from: 0, to: expectedBytes, by: JournalSector.size).contains { start in
             let sector = sectors[

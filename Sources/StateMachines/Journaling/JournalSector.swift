@@ -1,11 +1,11 @@
 internal import Bytes
 
-/// The format of one sector of the journal's ring: 508 bytes of a group, followed by their CRC-32C. An unused sector
-/// has 508 zeros and their checksum, so it differs from a sector that the disk has zeroed.
+/// The format of one sector of the journal's ring buffer: 508 bytes of journal data, followed by their CRC-32C. An
+/// unused sector has 508 zeros and their checksum, so it differs from a sector that the disk has zeroed.
 ///
-/// A disk writes a sector atomically, so a power loss leaves each sector with either its old or its new contents. Both
-/// contents are valid sectors. An invalid sector therefore proves that the disk has damaged the journal, even if no
-/// later group exists (docs/design/storage.md).
+/// A disk writes a sector atomically, so a power loss leaves each sector with either its old or its new contents. The
+/// checksum is valid in both cases. An invalid checksum therefore proves that the disk has damaged the journal, even in
+/// the journal's most recent write (docs/design/storage.md).
 enum JournalSector {
     /// The size of a sector in bytes.
     static let size = 512

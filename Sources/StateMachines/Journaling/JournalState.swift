@@ -38,7 +38,8 @@ public struct JournalState: Sendable {
         /// The journal header to write, or nil if the header is unchanged. The header changes if this write frees
         /// journal space, or if the previous write has extended the file.
         public var header: JournalHeader?
-        /// The byte range by which the file must first be extended with unused sectors. It is usually empty.
+        /// The byte range to add to the end of the journal file before the entries are written. The range is filled
+        /// with blocks that are marked as unused. The range is empty unless the file must grow.
         public var growth: Range<Int> = 0..<0
         /// The journal position at which the group of entries is written.
         public var position: Int
@@ -64,12 +65,12 @@ public struct JournalState: Sendable {
     private struct WriteInFlight {
         let began: Instant
         let commitCount: Int
-        /// The journal position after the group that is being written.
+        /// The journal position just after the entries that this write contains.
         let end: Int
         /// The number of bytes by which the write extends the file.
         let growth: Int
-        /// The value of `JournalHeader.firstLive` after this write, which is the position of the oldest group of
-        /// entries that the journal still keeps.
+        /// The position of the oldest entries that the journal still keeps after this write. `JournalHeader.firstLive`
+        /// then has this value.
         let firstLive: Int
     }
 
@@ -79,7 +80,7 @@ public struct JournalState: Sendable {
     /// The maximum number of bytes that one call of `submit` accepts. The value is also the maximum size of the entries
     /// that the journal writes together with one sync (a group).
     public let commitBytesMax: Int
-    /// The limit on the bytes of submitted entries that wait for the next write.
+    /// The maximum total size in bytes of the entries that were submitted to the journal and are waiting to be written.
     private let waitingBytesMax: Int
     /// True if the previous write has extended the journal file, so that the next write must also store the updated
     /// header.
@@ -93,8 +94,8 @@ public struct JournalState: Sendable {
     private var inFlight: WriteInFlight?
     private var earliestWrite = Instant.zero
     private var spacedUntil = Instant.zero
-    /// The journal position of the oldest group of entries that must be kept, because a log has not synced these
-    /// batches in its segments yet. The value is nil if no log depends on the journal.
+    /// The position from which the journal must keep its entries, or nil if no log depends on the journal. The journal
+    /// must keep an entry until the entry's batches have been synced in their log's segment files.
     private var retainedPosition: Int?
     /// The earliest times at which the journal may next free space in its ring buffer. `relaxed` applies while less
     /// than half of the ring buffer is in use, and `urgent` applies otherwise.
@@ -127,7 +128,7 @@ public struct JournalState: Sendable {
     /// still keeps, and the space that is reserved for the entries that wait to be written.
     public var usedFraction: Double { Double(usedBytes) / Double(header.capacity) }
 
-    /// Returns true if `submit` accepts `count` bytes of entries.
+    /// Returns true if `submit` would currently accept journal entries with a total size of `count` bytes.
     func canAcceptCommit(ofSize count: Int) -> Bool {
         let size = JournalGroup.size(entryBytes: count)
         return !isClosed && !isDraining && count <= commitBytesMax
@@ -176,8 +177,8 @@ public struct JournalState: Sendable {
         return advance(now, after: effects)
     }
 
-    /// Prevents the journal from reusing the space of any entries that it writes from now on, until `releaseGroups`
-    /// permits the reuse. Returns the journal position from which the entries are kept.
+    /// Makes the journal keep all entries that it writes from now on. The journal does not overwrite these entries
+    /// until `releaseGroups` permits that. Returns the journal position at which the kept entries start.
     public mutating func retainGroups() -> Int {
         retainedPosition = retainedPosition ?? syncedEnd
         return syncedEnd

@@ -1,7 +1,8 @@
 internal import Bytes
 public import Model
 
-/// The fields of a log's manifest that decide how replay treats the log's journal entries.
+/// The state of a log that is needed to replay the write-ahead journal into that log. The state comes from the log's
+/// manifest file, and determines which journal entries are written to the log.
 public struct ReplayTarget: Hashable, Sendable {
     /// The action that journal replay takes for one journal entry.
     public enum Action: Hashable, Sendable {
@@ -12,9 +13,9 @@ public struct ReplayTarget: Hashable, Sendable {
         /// already synced. Replay writes the remaining bytes even if the segment file seems to contain them, because
         /// after a failed sync these bytes may exist only in the page cache.
         case write(syncedBytes: Int)
-        /// Recovery must not write the journal entry to the log, because the log has been replaced by an older copy of
-        /// itself. The evidence is that the entry was written after a truncation, but the log's manifest does not show
-        /// that truncation.
+        /// Do not write the journal entry to the log, because the log's files have been replaced by an older copy.
+        /// Recovery detects this case when the entry was written after a truncation that the log's manifest file does
+        /// not record.
         case setAside
     }
 
@@ -32,8 +33,10 @@ public struct ReplayTarget: Hashable, Sendable {
         self.syncedPosition = syncedPosition
     }
 
-    /// Returns the action that journal replay takes for an entry of this log. The action does not depend on other
-    /// journal entries, because a log only grows between two truncations.
+    /// Returns the action that journal replay takes for an entry of this log.
+    ///
+    /// Each entry can be judged without the other entries. Between two truncations a log only grows, so the entry's
+    /// position shows whether its bytes were already synced.
     public func action(for entry: JournalEntry) -> Action {
         if entry.source.generation < generation { return .ignore }
         if entry.source.generation > generation { return .setAside }

@@ -25,13 +25,13 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
 
     /// The current load on the log directory, which determines how quickly the queue flushes the logs.
     public struct Load: Sendable {
-        /// The higher of two utilizations: the used share of the memory budget for record batches that are not yet
-        /// written to their segments, and the used share of the journal's ring buffer. The value 1 means full.
+        /// The fill level of the fuller of two buffers, where 1 means full. One buffer is the memory for record batches
+        /// that are not yet written to their segments. The other buffer is the journal's ring buffer.
         public var pressure: Double
-        /// The most recent time at which any partition log in the directory started to make newly appended record
-        /// batches durable.
+        /// The start time of the latest commit in the log directory. Here, a commit is the disk I/O that makes new
+        /// appends durable.
         public var lastCommit: Instant
-        /// True if disk space or file descriptors are scarce.
+        /// True if the log directory is low on disk space, or if the process is low on file descriptors.
         public var isScarce = false
         public var isStopping = false
         /// An upper limit for the number of logs that are flushed together.
@@ -57,8 +57,8 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// memory, journal space or other resources (`Load`).
     static var collectionTime: Duration { .seconds(2) }
     static var retryBackoff: Duration { .seconds(1) }
-    /// The log directory counts as idle once this much time has passed since any log last started to make an append
-    /// durable (`Load.lastCommit`). The queue flushes the logs of an idle directory without delay.
+    /// The time without appends after which the log directory counts as idle. The time is measured from
+    /// `Load.lastCommit`. The queue flushes the logs of an idle directory without delay.
     static var quietTime: Duration { .seconds(1) }
     /// The longest pause between flushing one set of logs and flushing the next set. The queue uses this pause while
     /// `Load.pressure` is at most `lowPressure`, and a shorter pause at a higher pressure.
@@ -75,8 +75,8 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     }
 
     private var stages: [ID: Stage] = [:]
-    /// One queue of waiting flushes for each `Reason`, oldest first. A queue can still contain flushes that have
-    /// already started or completed. Such elements are skipped.
+    /// The IDs of the flushes that wait to start, in one queue for each `Reason`, oldest first. A flush may start or
+    /// complete without being removed from its queue, so the code that reads a queue skips such flushes.
     private var lines = [ArraySlice<(id: ID, since: Instant)>](
         repeating: [], count: Reason.allCases.count)
     /// For each queued flush, the journal position from which the journal must keep its entries until that flush has
@@ -91,16 +91,19 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// The number of log flushes that are queued or in progress.
     public var count: Int { stages.count }
 
-    /// The journal position from which the journal must keep its data, because a queued log has not been flushed yet.
-    /// The value is nil if no queued log depends on the journal.
+    /// The position of the oldest journal entry that the journal must keep, because a log flush in this queue has not
+    /// completed yet. The value is nil if no flush in this queue requires the journal to keep entries.
     public var retainedPosition: Int? { positions.first?.position }
 
     // MARK: Events
 
-    /// Queues the flush `id` of a log. If that flush is already queued and has not started, this method adds `reason`
-    /// to the reasons for the flush. An ID must not be used again after `flushSucceeded`.
+    /// Queues a flush of a log. If the flush is already queued and has not started, this method adds `reason` to the
+    /// reasons for the flush.
     ///
-    /// - Parameter position: The position from which the journal must keep its data until this flush has succeeded.
+    /// - Parameters:
+    ///   - id: The ID of the flush. An ID must not be used again after `flushSucceeded`.
+    ///   - position: A position in the journal. The journal must keep its data from this position onward until the
+    ///     flush has succeeded.
     public mutating func add(_ id: ID, for reason: Reason, retaining position: Int?, now: Instant) {
         if let position {
             precondition(position >= positions.last?.position ?? 0, "the positions must ascend")
@@ -136,7 +139,8 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
 
     // MARK: Decisions
 
-    /// Returns the next step. After a `flush` step, another step may be due at once.
+    /// Returns what the caller must do next: flush some logs, or wait. After a `flush` result, call this method again,
+    /// because more flushes may already be due.
     public mutating func nextStep(under load: Load, now: Instant) -> Step {
         var ids: [ID] = []
         while oldest(for: .urgent) != nil { ids.append(take(.urgent, as: .flushingAlone)) }
@@ -166,8 +170,8 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
         return .nanoseconds(Int64(Double(pauseMax.inNanoseconds) * fraction))
     }
 
-    /// Determines which queued flush is due first. Returns the `Reason` under which that flush is queued, and the time
-    /// at which the flush is due.
+    /// Finds the waiting flush that is due first. There is one queue of flushes for each `Reason`. Returns the reason
+    /// whose queue contains that flush, and the time at which the flush is due.
     private mutating func nextDue(under load: Load) -> (reason: Reason, due: Instant)? {
         var next: (reason: Reason, due: Instant)?
         func consider(_ reason: Reason, due: Instant) {

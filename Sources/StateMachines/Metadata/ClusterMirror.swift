@@ -27,9 +27,9 @@ public struct ClusterMirror: Sendable {
     /// The time at which the coordinator began to compute the mirror's newest cut, or nil if the mirror has no cut. A
     /// cut is the transactionally consistent set of offsets to which a failover truncates the topics.
     public let cutTime: Timestamp?
-    /// True if the mirror has read the consumer group offsets, which a failover commits in this cluster, directly from
-    /// the source cluster's `__consumer_offsets` topic. The group offsets are then consistent with the mirrored
-    /// transactions.
+    /// True if the mirror has read the consumer group offsets directly from the source cluster's `__consumer_offsets`
+    /// topic. The group offsets are then consistent with the mirrored transactions. A failover commits these group
+    /// offsets in this cluster.
     public let hasExactOffsets: Bool
     /// The topics in the order of their names, including the topics that have failed over.
     public let topics: [MirroredTopic]
@@ -55,12 +55,12 @@ extension ConfigResource {
     private static let mirrorPrefix = "mirror/"
     private static let mirroredTopicPrefix = "topic/"
 
-    /// Creates the resource that stores the definition of a cluster mirror.
+    /// Creates the config resource under which the cluster metadata stores the definition of a cluster mirror.
     public init(clusterMirror name: Identifier) {
         self.init(.clusterMirror, Identifier(Self.mirrorPrefix + name.text))
     }
 
-    /// Creates the resource that stores the state of a mirrored topic.
+    /// Creates the config resource under which the cluster metadata stores the state of a mirrored topic.
     public init(mirroredTopic id: TopicID) {
         self.init(.clusterMirror, Identifier(Self.mirroredTopicPrefix + id.description))
     }
@@ -110,7 +110,8 @@ extension MetadataImage {
         clusterMirrorResources.compactMap(\.clusterMirrorName)
     }
 
-    /// Returns the revision of a cluster mirror, or nil if the mirror does not exist.
+    /// Returns the revision of a cluster mirror, which is a number that increases with each change of the mirror or of
+    /// its topics. Returns nil if the mirror does not exist.
     public func revision(ofMirror name: Identifier) -> Int64? {
         config(ClusterMirror.Key.revision, of: ConfigResource(clusterMirror: name))
             .flatMap { Int64($0) }

@@ -15,8 +15,8 @@ public struct DeletionHold: Hashable, Sendable {
     /// an operator has confirmed the recovery.
     public static let recoveryOffsetConfigName = "quorum.recovery.offset"
 
-    /// True until an operator first confirms the quorum recovery. Until then, deletions are suspended on all nodes,
-    /// including the controllers and the brokers that the recovered metadata does not know.
+    /// True if deletions are suspended on all nodes, including the controllers and any brokers that are missing from
+    /// the recovered metadata. The value becomes false the first time that an operator confirms the quorum recovery.
     public let coversAllNodes: Bool
     /// The brokers that must not delete records after a recovery of the metadata quorum. A broker leaves this set when
     /// an operator confirms the recovery while that broker is running.
@@ -45,10 +45,11 @@ public struct DeletionHold: Hashable, Sendable {
     /// requires their deletion.
     public func covers(_ node: BrokerID) -> Bool { coversAllNodes || brokers.contains(node) }
 
-    /// Returns the nodes that still must not delete records after an operator has confirmed the quorum recovery.
+    /// Returns the `DeletionHold` that remains after an operator has confirmed the recovery of the metadata quorum. The
+    /// result lists the brokers that still must not delete records.
     ///
-    /// - Parameter examined: The brokers that the confirmation command has checked for set-aside records. A set-aside
-    ///   record is a record that a broker has removed from a log but has kept on disk.
+    /// - Parameter examined: The brokers that the confirmation command has checked for set-aside records. Set-aside
+    ///   records have been removed from a log, but are still kept on disk.
     /// - Parameter registered: All registered brokers. Deletions stay suspended on a broker that was not examined,
     ///   because that broker may have records that the operator has not seen.
     public func confirmed(for examined: Set<BrokerID>, among registered: [BrokerID]) -> DeletionHold
@@ -60,7 +61,8 @@ public struct DeletionHold: Hashable, Sendable {
 }
 
 extension MetadataImage {
-    /// The nodes that must not delete records because of an unconfirmed quorum recovery.
+    /// The nodes that must not delete records, because their metadata may be outdated after `martlet storage
+    /// recover-quorum`. The restriction lasts until an operator confirms the recovery.
     public var deletionHold: DeletionHold {
         DeletionHold(configValue: config(DeletionHold.configName, of: ConfigResource(.broker, "")))
     }

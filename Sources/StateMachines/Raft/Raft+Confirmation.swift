@@ -36,11 +36,12 @@ extension Raft {
     }
 
     /// Restarts a follower's fetch timeout after the follower has accepted BeginQuorumEpoch. The active controller
-    /// grants leadership leases to brokers on the assumption that no election starts during that timeout.
+    /// relies on this restart: when it grants leadership leases to brokers, it assumes that no election starts before
+    /// the fetch timeout expires.
     ///
-    /// The timeout is not restarted if the follower has shortened it after losing the connection to the leader. Such a
-    /// follower can be elected while the brokers' leases are still valid. As the new leader, it therefore waits until
-    /// these leases have expired (docs/design/replication.md).
+    /// A follower that has lost its connection to the leader uses a shorter timeout, which this method does not
+    /// restart. Such a follower can win an election while the brokers' leases are still valid. If it wins, it waits
+    /// until these leases have expired (docs/design/replication.md).
     mutating func postponeElection(now: Instant) {
         guard case .follower(let state) = role, !state.suspectsLeaderFailure,
             !state.isLeaderRejected

@@ -6,7 +6,8 @@ public import Model
 ///
 /// The first line is the cluster ID. Each further line has the form `name=value`.
 public struct BucketOwner: Hashable, Sendable {
-    /// The reason why a broker does not count as part of the cluster that owns the bucket's key prefix.
+    /// The reason why a broker may not upload or delete objects under the bucket's key prefix. Only the brokers of the
+    /// cluster that owns the prefix may do so.
     public enum Denial: Hashable, Sendable {
         case otherCluster
         /// The broker has the same cluster ID as the cluster that owns the key prefix, but the bucket does not list the
@@ -49,8 +50,9 @@ public struct BucketOwner: Hashable, Sendable {
     private static let tokensMin = 16
 
     public let clusterID: String
-    /// The current ownership token, or nil before the first token was issued. A broker may change the bucket only if
-    /// its cluster metadata contains this token.
+    /// A random value that the owning cluster stores both in the bucket and in its cluster metadata, and renews
+    /// regularly. A broker may change the bucket only if its cluster metadata contains this value. Nil until the first
+    /// value has been stored.
     public var token: String?
     /// The inter-broker addresses of the brokers of the cluster that owns the key prefix. If the list is empty, the
     /// ownership check accepts a broker at any address.
@@ -66,9 +68,9 @@ public struct BucketOwner: Hashable, Sendable {
     /// of these IDs is known to be an original broker, and not a process that was started on a copy of a broker's
     /// disks.
     private var incarnations: [String] = []
-    /// For each broker of the owning cluster, the machine and directory in which the broker last ran
-    /// (`BrokerIdentity.location`). A process at one of these locations is known to run on the broker's original disks,
-    /// and not on a copy of these disks.
+    /// The machine and the directory in which each broker last ran (`BrokerIdentity.location`), for the cluster that
+    /// owns the bucket's key prefix. A process at one of these locations is known to run on the broker's original
+    /// disks, and not on a copy of these disks.
     private var locations: [BrokerID: String] = [:]
 
     public init(clusterID: String) { self.clusterID = clusterID }
@@ -105,11 +107,12 @@ public struct BucketOwner: Hashable, Sendable {
         return lines.joined(separator: "\n") + "\n"
     }
 
-    /// Returns the reason why a broker is not part of the cluster that owns the key prefix, or nil if the broker is
-    /// part of that cluster.
+    /// Returns the reason why a broker is not part of the cluster that owns the key prefix in the bucket, or nil if the
+    /// broker is part of that cluster.
     ///
     /// - Parameter address: The broker's inter-broker address, or nil to omit the comparison of addresses.
-    /// - Parameter tokens: The value of the config `tokensConfigName` in the broker's cluster metadata.
+    /// - Parameter tokens: The ownership tokens that the broker's cluster has issued, according to the broker's
+    ///   metadata. The owning cluster's tokens include the token that is stored in the bucket.
     public func denial(clusterID: String, address: String?, tokens: [String]) -> Denial? {
         guard clusterID == self.clusterID else { return .otherCluster }
         if let address, !addresses.isEmpty, !addresses.contains(address) { return .otherAddresses }
@@ -125,7 +128,8 @@ public struct BucketOwner: Hashable, Sendable {
     ///   as a change of a topic's configs. A token that was issued before this offset is renewed.
     public func needsRenewal(changeOffset: Offset, now: Timestamp) -> Bool {
         let age = now - renewalTime
-        // Also renew the token if its renewal time is far in the future. A wrong clock must not suspend the renewals.
+        // Also renew the ownership token if the time of its last renewal lies far in the future. Otherwise, a timestamp
+        // from a wrong clock would stop the renewals.
         return token == nil || metadataOffset < changeOffset || age >= Self.renewalInterval
             || age <= .zero - Self.renewalInterval
     }
@@ -146,19 +150,20 @@ public struct BucketOwner: Hashable, Sendable {
         locations.values.contains(broker.location) || incarnations.contains(broker.incarnation)
     }
 
-    /// Returns the new contents of this object for a cluster that takes over the bucket's key prefix. The result names
-    /// no broker of the former owner.
+    /// Returns the ownership information to store in the bucket when another cluster takes over the key prefix. The
+    /// result lists the new owner's broker `addresses`, and none of the former owner's brokers.
     public func takenOver(byBrokersAt addresses: [String]) -> BucketOwner {
         var next = self
         (next.addresses, next.claim, next.incarnations, next.locations) = (addresses, nil, [], [:])
         return next
     }
 
-    /// Updates the bucket's owner object on behalf of `broker`, which is known to be part of the owning cluster. Stores
-    /// the broker's `location` and the incarnation IDs of all registered brokers, and rejects any pending request to
-    /// take over the key prefix.
+    /// Updates this record of the bucket's owner on behalf of `broker`, which is known to belong to the owning cluster.
+    /// Also rejects any pending request to take over the cluster's key prefix in the bucket.
     ///
-    /// - Parameter registered: The incarnation ID of each registered broker.
+    /// - Parameters:
+    ///   - registered: The incarnation ID of each registered broker. These IDs replace the stored IDs.
+    ///   - location: The machine and directory in which `broker` runs. The record stores this location.
     public mutating func confirm(
         _ registered: [BrokerID: String], by broker: BrokerID, at location: String
     ) {

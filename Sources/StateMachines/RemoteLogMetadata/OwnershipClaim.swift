@@ -3,17 +3,19 @@ public import Model
 /// The progress of a broker's attempt to take over a key prefix in the tiered storage bucket
 /// (docs/design/tiered-storage.md).
 ///
-/// After all its machines have rebooted or moved, the cluster that owns the prefix is indistinguishable from a cluster
-/// that runs on copies of its disks. A cluster that cannot prove its ownership therefore writes a takeover request to
-/// the object that names the bucket's owner. The request is a random ID, called the *claim*. If the owning cluster is
-/// running, it removes the claim within one interval of its tiered storage task. A claim that remains shows that no
-/// other cluster is using the prefix.
+/// A cluster cannot prove that it owns the prefix after all of its machines have rebooted or moved. It could just as
+/// well be a second cluster that runs on copies of the owner's disks.
+///
+/// Such a cluster therefore writes a takeover request, called the *claim*, to the object that names the bucket's owner.
+/// The claim is a random ID. If another cluster owns the prefix and is running, that cluster removes the claim within
+/// one interval of its tiered storage task. If the claim remains, no other cluster is using the prefix.
 public struct OwnershipClaim: Sendable {
     public enum Step: Hashable, Sendable {
         /// Write a new takeover request to the object that names the bucket's owner.
         case write
         case wait
-        /// Take over the key prefix, because the current owner has not rejected the takeover request.
+        /// Make this cluster the owner of the key prefix in the bucket. The previous owner has had time to reject the
+        /// takeover request, and has not done so.
         case takeOver
     }
 
@@ -21,18 +23,20 @@ public struct OwnershipClaim: Sendable {
     /// proceeds. The wait gives the bucket's current owner time to reject the request. The wait is measured in reads so
     /// that an outage of the object store, during which the owner cannot reject the request, does not count.
     private static let readsMin = 10
-    /// The minimum time for which a takeover request must remain in the bucket before the takeover proceeds. This limit
-    /// applies in addition to `readsMin`, and matters if the broker reads the request at short intervals.
+    /// The minimum time that a broker waits before it takes over another cluster's key prefix in the bucket. During
+    /// this time, the owning cluster can reject the takeover request. The broker must also have read the request
+    /// `readsMin` times, so this minimum time matters only if those reads occur at short intervals.
     private static let ageMin = Duration.seconds(15)
 
     private var pending: (id: String, since: Instant, reads: Int)?
 
     public init() {}
 
-    /// Processes a periodic read of the object that names the bucket's owner, and returns the next step.
+    /// Returns the next step of this broker's attempt to take over the key prefix in the bucket. Call this method after
+    /// each periodic read of the object that names the bucket's owner.
     ///
-    /// - Parameter id: The ID of the takeover request in that object, or nil if it has none. Any broker may have
-    ///   written the request.
+    /// - Parameter id: The ID of the takeover request that is stored in that object, or nil if the object contains no
+    ///   request. Any broker may have written the request.
     public mutating func ownerObjectRead(claim id: String?, at now: Instant) -> Step {
         guard let id else {
             pending = nil

@@ -128,8 +128,8 @@ extension RemoteLog {
     /// `start`. The leader deletes such a segment, so that a later rebuild of the remote log metadata from the bucket
     /// cannot prefer the damaged segment.
     private func isReplaced(_ segment: RemoteSegmentMetadata, from start: Offset) -> Bool {
-        // Keep a segment whose records differ from the leader's log, because it may be the only copy of another
-        // cluster's records.
+        // Keep a segment whose records differ from the leader's log. Another cluster may have written these records,
+        // and the segment may be their only copy.
         guard list.isDamaged(segment), !list.hasOtherRecords(segment) else {
             return false
         }

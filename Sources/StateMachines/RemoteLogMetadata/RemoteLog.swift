@@ -45,15 +45,18 @@ public struct RemoteLog: Sendable {
         return nil
     }
 
-    /// Returns the offset range, starting at `offset`, that can be read from one remote segment. Returns nil if no
-    /// remote segment that belongs to this log contains `offset`. If several segments qualify, this method returns the
-    /// range with the highest end offset.
+    /// Finds a remote segment of this log that contains `offset`, and returns the range that can be read from that
+    /// segment, starting at `offset`. Returns nil if there is no such segment. Among several segments, this method
+    /// chooses the range with the highest end offset.
     ///
-    /// A damaged or withdrawn segment is used only if no other segment qualifies. If `offset` is also in the local log,
-    /// such a segment is used only if `countsAsUploaded` is true for the segment.
+    /// Two kinds of segments are used only as a last resort:
     ///
-    /// A segment is *withdrawn* if a leader has announced its deletion because tiered storage was disabled. A newer
-    /// upload of the same offsets is preferred, because compaction may have changed the records in the meantime.
+    /// - Damaged segments.
+    /// - Segments whose deletion a leader has announced because tiered storage was disabled. A newer upload of the same
+    ///   offsets is preferred, because compaction may have changed the records in the meantime.
+    ///
+    /// If the local log also contains `offset`, such a last-resort segment must additionally satisfy
+    /// `countsAsUploaded`.
     public func part(at offset: Offset) -> Part? {
         preferredPart(at: offset)
             ?? longestPart(at: offset) {
@@ -61,8 +64,9 @@ public struct RemoteLog: Sendable {
             }
     }
 
-    /// Returns the range of a remote segment that serves the log from `offset` on, or nil if there is none. This method
-    /// ignores damaged segments, and segments whose deletion was announced because tiered storage was disabled.
+    /// Returns the remote segment to read at `offset`, with the offset range to read from that segment. Returns nil if
+    /// there is no such segment. This method ignores damaged segments. It also ignores segments that are to be deleted
+    /// because tiered storage was disabled.
     func preferredPart(at offset: Offset) -> Part? {
         longestPart(at: offset) { !list.isWithdrawn($0) && !list.isDamaged($0) }
     }

@@ -65,9 +65,11 @@ public struct RemoteSegmentList: Sendable {
         conditions[segment.id] != nil
     }
 
-    /// Returns true if a leader has found that the remote segment's records differ from the records at the same offsets
-    /// in the leader's log. A replica that is behind remote storage can discard its local log and restart at the end
-    /// offset of a remote segment, but it never uses such a segment for that purpose.
+    /// Returns true if a leader has found that `segment` and the leader's log have different records at the same
+    /// offsets.
+    ///
+    /// A lagging replica can discard its local log and restart at the end offset of a remote segment. The replica never
+    /// chooses a segment for which this method returns true.
     public func hasOtherRecords(_ segment: RemoteSegmentMetadata) -> Bool {
         conditions[segment.id] == .otherRecords
     }
@@ -92,8 +94,8 @@ public struct RemoteSegmentList: Sendable {
         markTimes[segment.id].map { now - $0 < delay } ?? false
     }
 
-    /// Returns true if a leader has announced that it may delete `segment` because tiered storage was disabled. A
-    /// withdrawn segment stays readable (docs/design/tiered-storage.md).
+    /// Returns true if `segment` is *withdrawn*: tiered storage was disabled, and a leader has announced that it may
+    /// delete the segment. A withdrawn segment stays readable (docs/design/tiered-storage.md).
     public func isWithdrawn(_ segment: RemoteSegmentMetadata) -> Bool {
         withdrawnIDs.contains(segment.id)
     }
@@ -101,13 +103,13 @@ public struct RemoteSegmentList: Sendable {
     /// Returns true if the records of `segment` count as safely stored in remote storage. The result is false for a
     /// damaged segment.
     ///
-    /// When tiered storage is disabled, the leader announces the deletion of the remote segments, which are then called
-    /// *withdrawn*. If tiered storage is enabled again, the leader uploads all its local records again. A withdrawn
-    /// segment does not count as uploaded if the new uploads contain the segment's records, or may still come to
-    /// contain them.
+    /// When tiered storage is disabled, the leader announces that it will delete the remote segments. These segments
+    /// are then called *withdrawn*, and normally do not count as uploaded. If tiered storage is enabled again, the
+    /// leader uploads all its local records again.
     ///
-    /// The exception is a withdrawn segment that starts before the first new upload. Its first records exist nowhere
-    /// else, because the leader deleted its local copies of these records before the announcement was committed.
+    /// A withdrawn segment does count as uploaded if it starts before the first new upload, and the new uploads have
+    /// reached its end. The first records of such a segment exist nowhere else, because the leader deleted its local
+    /// copies before the announcement was committed.
     func countsAsUploaded(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !isDamaged(segment) else { return false }
         guard isWithdrawn(segment) else { return true }

@@ -32,7 +32,8 @@ public struct RestoreBoundary: Hashable, Sendable {
             endOffsets: offsets.compactMap { $0.map { Offset($0) } })
     }
 
-    /// The restore boundary as the value of a topic config, in the form `topic ID:epoch:offset,offset,…`.
+    /// The text form of this value, which is stored in a topic config. The format is `topic ID:epoch:offset,offset,…`,
+    /// with one end offset for each partition.
     public var text: String {
         let offsets = endOffsets.map { String($0.rawValue) }.joined(separator: ",")
         return "\(topicID.description):\(firstEpoch.rawValue):\(offsets)"
@@ -44,7 +45,7 @@ public struct RestoreBoundary: Hashable, Sendable {
         endOffsets.indices.contains(Int(partition)) ? endOffsets[Int(partition)] : .zero
     }
 
-    /// Returns true if `segment` was uploaded by the source cluster.
+    /// Returns true if `segment` was uploaded by the cluster that was backed up, rather than by the restored cluster.
     public func isOfSource(_ segment: RemoteSegmentMetadata) -> Bool {
         segment.lastEpoch < firstEpoch
     }

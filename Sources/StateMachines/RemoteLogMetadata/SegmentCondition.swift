@@ -30,7 +30,8 @@ public enum SegmentCondition: Int8, Sendable {
         return .updated(id: Self.eventID, state: .deleteFinished, customMetadata: writer.finish())
     }
 
-    /// Decodes the custom metadata of an event with the ID `eventID`. Returns nil if the bytes are invalid.
+    /// Decodes a segment's ID and condition from the custom metadata of a remote log metadata event that `change(of:)`
+    /// has created. Returns nil if the bytes are invalid.
     static func decode(_ bytes: SharedBytes) -> (segment: UUID, condition: SegmentCondition)? {
         guard bytes.count == encodedSize,
             let condition = SegmentCondition(rawValue: bytes.integer(at: 16, as: Int8.self))

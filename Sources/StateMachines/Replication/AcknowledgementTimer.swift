@@ -22,8 +22,8 @@ struct AcknowledgementTimer: Equatable, Sendable {
     static let unfinishedRoundMin = Duration.seconds(2)
 
     private var roundStart: Instant?
-    /// The sum in nanoseconds of the latencies that were measured since the previous reading. `count` is the number of
-    /// these measurements.
+    /// The sum in nanoseconds of the latencies that were measured since the last call of `takeReading`. `count` is the
+    /// number of these measurements.
     private var total: Int64 = 0
     private var count: Int64 = 0
     private var previousReading: Duration?

@@ -45,13 +45,12 @@ public struct FollowerReplica: Sendable {
         logEnd = end
     }
 
-    /// Updates the progress of the follower's initial copy of the leader's log when fetched batches arrive. Returns
-    /// true if the follower started with an empty log and has fetched without a long pause since then.
-    ///
-    /// If the result is false and compaction has removed records from the batches, the follower may have missed
-    /// tombstones or transaction markers. The follower must then rebuild its log (`LogRebuild`, decision 0350).
+    /// Records that fetched batches have arrived while the follower copies the leader's log for the first time.
     ///
     /// - Parameter deleteRetention: The topic's `delete.retention.ms`.
+    /// - Returns: True if the follower started with an empty log and has fetched without a long pause since then.
+    ///   Otherwise, the follower may have missed tombstones or transaction markers. It must then rebuild its log if
+    ///   compaction has removed records from the fetched batches (`LogRebuild`, decision 0350).
     public mutating func continueCopy(isLogEmpty: Bool, deleteRetention: Duration, now: Instant)
         -> Bool
     {

@@ -161,8 +161,8 @@ public struct LeaderReplica: Sendable {
         }
     }
 
-    /// Records that a follower that is rebuilding its log has read from `offset`. The follower needs this leader's
-    /// records below `end`, and compaction must retain tombstones until the follower has reached that offset.
+    /// Records that `follower` has read from `offset` while rebuilding its log. The follower needs this leader's
+    /// records below `end`, so compaction must retain tombstones until the follower has reached `end`.
     public mutating func replacementRead(
         by follower: BrokerID, from offset: Offset, upTo end: Offset, now: Instant
     ) {
@@ -210,12 +210,15 @@ public struct LeaderReplica: Sendable {
         return change
     }
 
-    /// Returns true if a follower whose disk is full may join the ISR. The follower must normally have reached the
-    /// leader's log end offset. As an exception, a follower that is behind may join if a new leader needs the follower
-    /// in the ISR to advance the high watermark past the records of earlier epochs.
+    /// Returns true if a follower whose disk is full may join the ISR.
     ///
-    /// - Parameter receivesWrites: True if the partition keeps accepting writes. The follower cannot store new records
-    ///   and would drop out of the ISR again, so it joins only if the ISR is below `min.insync.replicas`.
+    /// The follower must normally have reached the leader's log end offset. A follower that is behind may join only if
+    /// the ISR is below `min.insync.replicas` and the high watermark is still below the start of this leader epoch. The
+    /// leader then needs the follower to advance the high watermark.
+    ///
+    /// - Parameter receivesWrites: True if the partition keeps accepting writes. The follower could not store the new
+    ///   records, and would drop out of the ISR again. In this case, the follower therefore joins only if the ISR is
+    ///   below `min.insync.replicas`.
     public func admitsFullFollower(at offset: Offset, receivesWrites: Bool) -> Bool {
         guard !hasEnoughInSync else { return offset >= logEnd && !receivesWrites }
         return offset >= logEnd || !isHighWatermarkCurrent
@@ -256,8 +259,8 @@ public struct LeaderReplica: Sendable {
 
     // MARK: Slow replicas
 
-    /// The delay before a slow leader retries the transfer of its leadership. The delay is needed because an Apache
-    /// Kafka controller rejects every such request.
+    /// The time that a slow leader waits before it asks the controller again to move the leadership to another replica.
+    /// An Apache Kafka controller always rejects this request, so the retries need a delay.
     static let slowHandOverBackoff = Duration.seconds(10)
 
     /// True if a replica has unacknowledged records, or a latency that `takeLatencies` has not returned yet. While

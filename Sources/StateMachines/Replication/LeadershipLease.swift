@@ -4,23 +4,24 @@ public import Model
 /// on its own (`acks=1`).
 ///
 /// No other broker becomes leader before the controller fences this broker. The lease must therefore expire before any
-/// controller could fence this broker. The earliest time of fencing depends on what the broker has observed:
+/// controller could fence this broker. A newly active controller waits for a grace period (`activationGrace`) before it
+/// fences a broker. The earliest time of fencing depends on what the broker has observed:
 ///
-/// - *A heartbeat response* grants a lease of `leaseMax`, measured from when the heartbeat was **sent**. A controller
-///   that responds has not fenced the broker, and waits for the session timeout before it fences the broker.
-///   - The responding controller may already have been deposed. A controller responds for at most `confirmationAgeMax`
-///     after the voters last confirmed its leadership. The voters elect a successor no sooner than the quorum fetch
-///     timeout after that confirmation, and the successor waits `activationGrace` before it fences this broker.
-///     `leaseMax` is derived from these times.
-///   - A controller that has resigned is replaced immediately. Its successor waits until all leases that the resigned
-///     controller granted have expired.
-/// - *The heartbeat connection failed.* If the controller also saw the disconnect, it fences the broker after
-///   `connectionGrace`. If only the controller saw the disconnect, the controller waits until the lease for the last
-///   received heartbeat has expired.
-/// - *The controller process is down* (connection refused). Only a new controller can fence the broker,
-///   `activationGrace` after its election.
-/// - *Another controller is or will be active.* That controller fences the broker `activationGrace` after it becomes
-///   active.
+/// - *A heartbeat response has arrived.* The response grants a lease of the duration `leaseMax`, measured from when the
+///   heartbeat was **sent**. A controller that responds has not fenced the broker, and waits for the session timeout
+///   before it fences the broker. That controller may also have been replaced:
+///   - It may have lost its leadership without knowing. It stops responding `confirmationAgeMax` after the voters last
+///     confirmed its leadership. After that confirmation, the voters wait at least for the quorum fetch timeout before
+///     they elect a successor. The successor then waits for `activationGrace`. `leaseMax` is derived from these three
+///     durations.
+///   - It may have resigned. A successor is then elected immediately, but waits until all leases of the resigned
+///     controller have expired.
+/// - *The heartbeat connection has failed.* If the controller also saw the disconnect, it fences the broker after a
+///   grace period (`connectionGrace`). If only the controller saw the disconnect, the controller waits until the lease
+///   for the last received heartbeat has expired.
+/// - *The controller process is down* (connection refused). Only a new controller can fence the broker, and that
+///   controller first waits for `activationGrace`.
+/// - *Another controller is or will be active.* That controller also first waits for `activationGrace`.
 /// - *The broker is fenced or has lost its registration.* Another broker may already be the leader.
 ///
 /// Only a heartbeat response extends the lease. The other events can only shorten the lease. See
@@ -37,10 +38,10 @@ public struct LeadershipLease: Hashable, Sendable {
         /// Derives the lease duration from the broker's and the controller's timeouts.
         ///
         /// - Parameters:
-        ///   - longest: The upper limit of the lease duration. After this time, a controller may assume that every
-        ///     granted lease has expired.
-        ///   - confirmationAgeMax: How long a controller keeps responding to heartbeats after the voters last confirmed
-        ///     that it leads the quorum.
+        ///   - longest: The upper limit of the lease duration. A controller may assume that a lease has expired if the
+        ///     lease was granted longer ago than this limit.
+        ///   - confirmationAgeMax: How long the active controller keeps responding to heartbeats without a new
+        ///     confirmation from the voters that it is still the quorum's leader.
         public init(
             longest: Duration, quorumFetchTimeout: Duration, confirmationAgeMax: Duration,
             heartbeatInterval: Duration, connectionGrace: Duration, activationGrace: Duration

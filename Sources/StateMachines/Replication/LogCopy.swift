@@ -1,16 +1,17 @@
 internal import Model
 
-/// The progress of a follower that copies the leader's log from the start, in one leader epoch (decision 0350).
+/// The progress of a follower that copies the leader's log from the start, in one leader epoch (decision 0350). The
+/// leader and the follower each track this progress.
 ///
 /// A follower that fetches a compacted range cannot know whether compaction has removed tombstones or transaction
 /// markers. The follower could therefore keep older records that are in fact deleted or aborted.
 ///
-/// Fetching such a range is safe only in a copy that began with an empty log, because the leader retains its tombstones
-/// and markers while that copy advances. The empty log is either the follower's own log or a `LogReplacement`. The
-/// leader and the follower each track the copy.
+/// Fetching a compacted range is safe only if the follower started with an empty log, which is either its own log or a
+/// `LogReplacement`. In that case, the leader retains its tombstones and markers for as long as the follower makes
+/// progress.
 struct LogCopy: Equatable, Sendable {
-    /// The minimum time for which a leader keeps its tombstones after a follower has stopped making progress in copying
-    /// the whole log.
+    /// A leader keeps its tombstones while a follower copies the whole log. If the follower stops making progress, the
+    /// leader keeps the tombstones for at least this much longer.
     private static let pauseMin = Duration.seconds(600)
 
     private var end: Offset
@@ -29,19 +30,19 @@ struct LogCopy: Equatable, Sendable {
         (end, advancedAt) = (offset, now)
     }
 
-    /// Returns true if the leader must still retain its tombstones and transaction markers, because the follower's copy
-    /// of the log has advanced recently.
+    /// Returns true if the leader must keep its tombstones and transaction markers for a follower that is fetching the
+    /// whole log from the start. The leader must keep them as long as that follower has made progress recently.
     ///
     /// - Parameter deleteRetention: The topic's `delete.retention.ms`.
     func isAwaited(deleteRetention: Duration, now: Instant) -> Bool {
         now - advancedAt <= max(Self.pauseMin, deleteRetention)
     }
 
-    /// Returns true if the follower, which is copying the leader's whole log, has made progress recently. The follower
-    /// can then assume that the leader still retains its tombstones and transaction markers.
+    /// Returns true if the follower's copy of the leader's log has advanced recently. The follower can then assume that
+    /// the leader has not removed any tombstones or transaction markers in the meantime.
     ///
-    /// The leader retains them only for a limited time after the last progress. The follower applies half of that time
-    /// limit, because the follower notices each advance later than the leader.
+    /// Each time the copy advances, the leader keeps these records for a limited time (see `isAwaited`). This method
+    /// allows only half of that time, because the follower's timer starts later than the leader's timer.
     func isUninterrupted(deleteRetention: Duration, now: Instant) -> Bool {
         now - advancedAt <= max(Self.pauseMin, deleteRetention) / 2
     }

@@ -7,16 +7,19 @@ public import Model
 /// A leader adds a follower to the ISR when the follower fetches at or above the high watermark. To stay out of the
 /// ISR, the follower therefore delays such fetches. This technique also works with an Apache Kafka leader.
 ///
-/// Invariant: a follower with intact records delays a fetch only while the follower is certainly outside the ISR, and
-/// the ISR is large enough without the follower. All delays fall into a single period of at most `isrDelayMax`. That
-/// period ends at most `unreplicatedTimeMax` after the leader has committed a record that the follower lacks.
+/// Invariants for a follower whose records are intact:
+/// - The follower delays a fetch only if it is certain that it is outside the ISR.
+/// - The follower delays a fetch only if the ISR is large enough without the follower.
+/// - The follower stops delaying fetches at most `isrDelayMax` after the first delay began.
+/// - If the leader commits a record that the follower lacks, the delays stop within `unreplicatedTimeMax`.
 public struct LogRebuild: Sendable {
-    /// The longest time for which a follower that has caught up stays out of the ISR while it waits for its log to be
-    /// rebuilt.
+    /// The longest time for which a follower deliberately stays out of the ISR, although it has caught up with the
+    /// leader. The follower stays out while it replaces its log with a copy of the leader's log.
     public static let isrDelayMax = Duration.seconds(10)
-    /// The longest time for which a follower keeps delaying its fetches after the leader has committed a record that
-    /// the follower lacks. The follower delays its fetches in order to stay out of the ISR while it rebuilds its log.
-    /// The value equals the pause of an Apache Kafka follower after a failed fetch (`replica.fetch.backoff.ms`).
+    /// The longest time for which a follower may delay its fetches while it lacks a committed record.
+    ///
+    /// A follower delays its fetches in order to stay out of the ISR while it rebuilds its log. The value equals the
+    /// pause of an Apache Kafka follower after a failed fetch (`replica.fetch.backoff.ms`).
     static let unreplicatedTimeMax = Duration.seconds(1)
     /// The longest time for which a follower with damaged or unreliable records waits for the rebuild of its log to
     /// start. If the follower is outside the ISR, it fetches no new records during this wait.
@@ -38,13 +41,14 @@ public struct LogRebuild: Sendable {
         case failure(String)
     }
 
-    /// The period in which the follower delays its fetches in order to stay out of the ISR.
+    /// The period in which the follower delays its fetches, so that the leader does not add the follower to the ISR
+    /// before the follower's log has been rebuilt.
     private struct Delay {
         let start: Instant
-        /// The follower's log end offset when it began to delay its fetches.
+        /// The follower's log end offset at the time when it began to delay its fetches to stay out of the ISR.
         let logEnd: Offset
-        /// The last time at which a response of the leader showed that the high watermark had not passed `logEnd`.
-        /// Until that time, the leader had committed no record that the follower lacks.
+        /// The last time at which a response from the leader had a high watermark of at most `logEnd`. At that time,
+        /// the follower still had all committed records.
         var leaderIdleAt: Instant
 
         var end: Instant { min(start + isrDelayMax, leaderIdleAt + unreplicatedTimeMax) }
@@ -56,8 +60,8 @@ public struct LogRebuild: Sendable {
     /// The highest high watermark that the leader has returned in this leader epoch.
     private var leaderHighWatermark: Offset?
     private var isOutsideISR: Bool
-    /// The period in which the follower delays its fetches in order to stay out of the ISR, or nil if no fetch has been
-    /// delayed yet.
+    /// The period during which the follower delays its fetches, or nil if no fetch has been delayed yet. The delay
+    /// keeps the leader from adding the follower to the ISR while the follower's log still has to be rebuilt.
     private var delay: Delay?
     /// The time since which the next attempt to rebuild the log has been waiting to start, or nil if no attempt is
     /// waiting.
@@ -115,7 +119,8 @@ public struct LogRebuild: Sendable {
     ///   leader is the only member of the ISR.
     /// - Parameter lacksRecords: True if the follower is outside the ISR and has damaged or unreliable records. A fetch
     ///   at the high watermark would make the leader count these records as replicated. The follower therefore delays
-    ///   that fetch until its log is rebuilt, unless an `obstacle` prevents the rebuild.
+    ///   that fetch until its log is rebuilt. If the rebuild is currently impossible (see `obstacle`), the fetch is not
+    ///   delayed.
     public mutating func admitFetch(
         from logEnd: Offset, isNeededInISR: Bool, lacksRecords: Bool = false, now: Instant
     ) -> Bool {

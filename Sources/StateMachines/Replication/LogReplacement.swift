@@ -1,15 +1,16 @@
 public import Model
 
-/// The state machine of one attempt to build a new log (the *replacement*) beside a follower's current log, in one
-/// leader epoch (decision 0350). The follower's log stays in service and keeps following the leader.
+/// The state machine of one attempt to build a new log (the *replacement*) for a follower, within one leader epoch
+/// (decision 0350). Meanwhile, the follower's current log stays in service and keeps following the leader.
 ///
-/// The replacement has two sections. The *leader section* is a copy of the leader's log below `leaderSectionEnd`. The
-/// *local section* is a copy of the follower's own records from that offset on. No replica has removed a record of the
-/// local section, so the replacement never combines the compactions of two replicas.
+/// The replacement has two sections. The *leader section* is copied from the leader's log, and ends at
+/// `leaderSectionEnd`. The *local section* continues from that offset, and is copied from the follower's current log.
+/// No replica has compacted away any record in the local section, so the replacement never mixes the compaction results
+/// of two replicas.
 ///
-/// Invariant: the local section begins only after the follower's log has reached every high watermark at which the
-/// leader returned records for the leader section. The replacement therefore contains each record that has caused the
-/// leader's compaction to remove an earlier record.
+/// Invariant: copying the local section begins only after the follower's current log has reached every high watermark
+/// that the leader reported while the leader section was copied. Therefore, if the leader's compaction has removed a
+/// record because of a newer record, the replacement contains that newer record.
 public struct LogReplacement: Equatable, Sendable {
     /// The next operation that the caller must perform to build the follower's new log.
     public enum Step: Equatable, Sendable {
@@ -20,8 +21,8 @@ public struct LogReplacement: Equatable, Sendable {
         case read(from: Offset)
         /// Wait until the follower's current log has fetched more records from the leader.
         case waitForLog
-        /// Inform the leader that the new log has all the batches that it needs from the leader. The leader can then
-        /// remove expired tombstones again.
+        /// Tell the leader that the follower has finished copying the leader's batches into the new log. The leader
+        /// keeps expired tombstones during the copy, and can now remove them again.
         case releaseLeader
         /// Copy the remaining records from the follower's current log to the new log, sync the new log, and swap the
         /// two logs.
@@ -31,9 +32,13 @@ public struct LogReplacement: Equatable, Sendable {
         case abandon
     }
 
-    /// The phases of building the new log, and their transitions:
+    /// The phases in which a follower builds a new log to replace its current log:
     ///
     ///     comparing ◀─▶ reading ─▶ released
+    ///
+    /// - `comparing`: The follower checks whether its current log has diverged from the leader's log.
+    /// - `reading`: The follower copies the leader's batches into the new log.
+    /// - `released`: The follower has told the leader that the copy has finished.
     private enum Phase: Equatable {
         case comparing
         case reading
@@ -44,8 +49,9 @@ public struct LogReplacement: Equatable, Sendable {
     private var phase = Phase.comparing
     /// The offset below which the new log has all of the leader's batches.
     private var copiedEnd = Offset.zero
-    /// The offset that the follower's current log must reach before its records are copied to the new log. The value is
-    /// the maximum of the high watermarks that the leader has returned together with batches for the new log.
+    /// The highest high watermark that the leader has reported while the follower copied the leader's batches into the
+    /// new log. The follower's current log must reach this offset first. Only then may the follower copy the remaining
+    /// records from its current log to the new log.
     private var requiredLogEnd = Offset.zero
     private var progress: LogCopy
 
@@ -67,12 +73,11 @@ public struct LogReplacement: Equatable, Sendable {
         return .releaseLeader
     }
 
-    /// Records that the leader has found no divergence in the follower's current log. Also sets `leaderSectionEnd`, the
-    /// offset below which the new log receives its records from the leader instead of from the current log.
+    /// Records that the follower's current log has not diverged from the leader's log, and sets `leaderSectionEnd`. The
+    /// new log copies the records below `leaderSectionEnd` from the leader, and the later records from the current log.
     ///
-    /// - Parameter isCompactedAboveHighWatermark: True if compaction may have left offset gaps in the follower's log at
-    ///   or above the leader's high watermark. That can happen because a leader that has just restarted can have a low
-    ///   high watermark.
+    /// - Parameter isCompactedAboveHighWatermark: True if the follower may have compacted its log at or above the
+    ///   leader's high watermark. This is possible because a leader's high watermark can be low just after a restart.
     public mutating func matchedLeader(
         highWatermark: Offset, logEnd: Offset, isCompactedAboveHighWatermark: Bool
     ) {
@@ -82,14 +87,16 @@ public struct LogReplacement: Equatable, Sendable {
         phase = .reading
     }
 
-    /// Records that the new log has all of the leader's batches below `end`.
+    /// Records that the follower has copied all of the leader's batches below `end` into the log that will replace its
+    /// current log.
     ///
-    /// - Parameter highWatermark: The high watermark of the response that contained the batches.
+    /// - Parameter highWatermark: The leader's high watermark in the Fetch response that returned the latest batches.
     public mutating func copied(upTo end: Offset, highWatermark: Offset, now: Instant) {
         copiedEnd = max(copiedEnd, min(end, leaderSectionEnd))
         requiredLogEnd = max(requiredLogEnd, highWatermark)
-        // If reading from the leader has paused for too long, the leader may have removed tombstones in the meantime.
-        // Do not update `progress` in that case, so that `nextStep` still abandons the new log.
+        // After a long pause in the copying, the leader may have removed tombstones that the new log needs, so
+        // `nextStep` must abandon the new log. Do not update `progress` after such a pause, because the update would
+        // hide the pause from `nextStep`.
         guard progress.isUninterrupted(deleteRetention: .zero, now: now) else { return }
         progress.advanced(to: copiedEnd, now: now)
     }
@@ -100,9 +107,11 @@ public struct LogReplacement: Equatable, Sendable {
         if phase == .reading { phase = .comparing }
     }
 
-    /// Extends the range that is copied from the leader up to `end`, because the follower's own records below `end`
-    /// must be replaced too. Returns false if the follower has already informed the leader that it needs no further
-    /// batches for the new log. The caller must then discard the new log.
+    /// Makes the follower copy all records below `end` from the leader, instead of reusing its own records, while it
+    /// rebuilds its log.
+    ///
+    /// - Returns: False if the follower has already told the leader that it has finished copying. The caller must then
+    ///   discard the partly rebuilt log.
     public mutating func extendLeaderSection(to end: Offset) -> Bool {
         guard end > leaderSectionEnd else { return true }
         guard phase != .released else { return false }

@@ -71,7 +71,7 @@ public enum RemovalReason: Equatable, Sendable {
     case interruptedRebuild
     /// The log on disk has no topic ID, so the broker cannot determine which topic the log belongs to.
     case missingTopicID
-    /// An operator has accepted the loss of the records with an offline command.
+    /// An operator has run an offline command to accept that the records are lost.
     case acceptedLoss
 
     /// The leader and the leader epoch whose response justifies the removal, or nil if the reason does not come from a
@@ -156,11 +156,12 @@ public struct RemovalPolicy: Sendable {
         return decision
     }
 
-    /// Decides what happens to records that log recovery or an offline command removes. Returns true if the records
-    /// must be kept in the set-aside store instead of being deleted.
+    /// Decides what happens to records that log recovery or an offline command removes from a log. Returns true if the
+    /// records must be kept on disk outside the log (set aside), and false if they may be deleted.
     ///
-    /// These callers have no leader and no metadata, and cannot continue without the removal. If the policy refuses the
-    /// removal, the caller has a bug, and this method ends the process before the log changes.
+    /// Log recovery and offline commands know neither the partition's leader nor the cluster metadata, and cannot
+    /// continue without the removal. If the policy refuses the removal, the caller has a bug, and this method ends the
+    /// process before the log changes.
     @discardableResult
     public static func decideInRecovery(
         on offsets: Range<Offset>?, in partition: TopicPartition, _ reason: RemovalReason,
@@ -181,13 +182,13 @@ public struct RemovalPolicy: Sendable {
         switch reason {
         case .diverged(_, let mayBeCommitted), .outsideLeaderLog(_, let mayBeCommitted),
             .behindRemoteLog(_, let mayBeCommitted):
-            // Until an operator confirms a quorum recovery (`isDeletionHeld`), the ISR may be outdated, so records that
-            // seem uncommitted may have been committed. Keep a copy of them on disk (`.setAside`) in that case.
+            // After a recovery of the metadata quorum, the ISR may be outdated, so records that seem uncommitted may be
+            // committed. Keep a copy on disk (`.setAside`) until an operator confirms the recovery (`isDeletionHeld`).
             return isDeletionHeld || isSetAsideEnabled && mayBeCommitted ? .setAside : .delete
         case .mirrorCut, .rebuilt:
-            // Keep the removed records in the set-aside store, because a follower cannot rule out that its leader lacks
-            // records. The leader may run Apache Kafka, an operator may have accepted a data loss on the leader, or a
-            // metadata snapshot may hide an unclean election.
+            // Keep a copy of the removed records on disk (`.setAside`), because the follower cannot be sure that its
+            // leader has all committed records. The leader may run Apache Kafka, an operator may have accepted a data
+            // loss on the leader, or a metadata snapshot may hide an unclean election.
             return isDeletionHeld || isSetAsideEnabled ? .setAside : .delete
         case .retention, .uploaded, .compaction: return isDeletionHeld ? .postpone : .delete
         case .leaderLogStart, .deleteRecords, .tieringEnded, .repair, .moved, .headerRepair,

@@ -11,9 +11,10 @@
 public struct ReplicaLifecycle: Equatable, Sendable {
     /// The origin of the records of a new log that will replace the replica's current log.
     public enum Source: Hashable, Sendable {
-        /// The new log is a copy of the replica's current log, as in a move between log directories.
+        /// The new log is a copy of the replica's current log. A move between log directories uses this source.
         case ownLog
-        /// The new log begins with the leader's batches, and continues with the batches of the replica's current log.
+        /// The older part of the new log is fetched from the leader. The newer part is then copied from the replica's
+        /// current log. A rebuild uses this source.
         case leader
     }
 

@@ -4,28 +4,29 @@ public import Model
 /// (docs/design/replication.md).
 ///
 /// In each interval, the detector compares the replicas of every partition that has writes. A replica is an *outlier*
-/// if its latency is at least `threshold`, and at least `outlierFactor` times the median of the partition's replicas.
-/// If all replicas are slow, the median is high, and no replica is an outlier. Each result counts as one *vote* on the
-/// replica's *location*, which is one log directory of one broker. A partition with few writes therefore benefits from
-/// the measurements of the other partitions.
+/// if its latency is at least `threshold`, and at least `outlierFactor` times the median latency of the partition's
+/// replicas. If all replicas are slow, the median is high, and no replica is an outlier.
+///
+/// The detector combines the results of all replicas in the same log directory of a broker. A partition with few writes
+/// therefore benefits from the measurements of the other partitions. Each log directory is in one of three states:
 ///
 ///     healthy ── an outlier ─▶ suspected ── an outlier for `detectionTime` ─▶ slow
 ///        ▲◀── enough normal intervals ─┘                                       │
 ///        └◀───────────────────── no outlier for the hold time ─────────────────┘
 ///
-/// The hold time doubles whenever a location becomes slow again, which limits how often the location's replicas leave
+/// The hold time doubles whenever a directory becomes slow again. This limits how often the directory's replicas leave
 /// and join ISRs.
 ///
-/// A follower in another rack may have a high latency because of its distance. Unless that follower reports slow syncs,
-/// it is an outlier only if its latency is also `outlierFactor` times its own *baseline*, which is the lowest latency
-/// that it has sustained.
+/// The detector handles three special cases:
 ///
-/// If the leader's disk blocks writes, it also blocks the leader's event loop, so all followers seem to be as slow as
-/// the leader. The leader's own latency is therefore also compared with a *reference* latency that another broker has
-/// reported.
-///
-/// If a partition has a heavy load, any broker that leads the partition becomes slow. The detector assumes this cause
-/// if a location becomes slow just after a former slow leader has recovered.
+/// - A follower in another rack may have a high latency because of its distance. Such a follower is an outlier only if
+///   it also reports slow syncs, or if its latency has risen to `outlierFactor` times its lowest sustained latency.
+/// - If the leader's disk blocks writes, it also blocks the leader's event loop. All followers then seem to be as slow
+///   as the leader. The detector therefore also compares the leader's latency with a normal latency that another broker
+///   has reported.
+/// - A partition with a heavy load can make any leader slow. The detector suspects such a load if one broker recovers
+///   after giving up its leaderships, and another directory becomes slow just afterwards. The detector then sets
+///   `followsLeadership`, which prevents another transfer of the leadership.
 public struct SlowReplicaDetector: Sendable {
     static let outlierFactor = 4
     /// How long a log directory's latency must stay abnormally high before the directory counts as slow. A shorter
@@ -37,13 +38,13 @@ public struct SlowReplicaDetector: Sendable {
     /// how long a slow directory must have normal latencies before it counts as healthy again. The hold time doubles
     /// each time the directory becomes slow again.
     static let relapseWindow = Duration.seconds(600)
-    /// The amount by which a log directory's slowness score rises after an interval with abnormally high latency. The
-    /// score falls by one after a normal interval. With this value, the score grows over time if more than a quarter of
-    /// the intervals are abnormal.
+    /// The amount by which a log directory's slowness score rises after an interval with abnormally high latency. After
+    /// a normal interval, the score falls by 1. One abnormal interval thus cancels out three normal intervals, so the
+    /// score grows if more than a quarter of the intervals are abnormal.
     private static let outlierScore = 3
-    /// The minimum score at which a log directory's high latency counts as persistent. The score rises after each
-    /// interval with abnormally high latency. Below this score, such an interval neither marks the directory as slow
-    /// nor extends the time for which it counts as slow.
+    /// The slowness score at which a log directory's high latency counts as persistent. The score rises after each
+    /// measurement interval with abnormally high latency. High latency must be persistent to mark a directory as slow,
+    /// or to keep the directory marked for longer.
     private static let persistentScore = 3 * outlierScore
     private static let scoreMax = 4 * outlierScore
 
@@ -63,9 +64,10 @@ public struct SlowReplicaDetector: Sendable {
         }
     }
 
-    /// The lowest latency that a follower has sustained for two consecutive measurements. Two measurements are required
-    /// because a single measurement can be too low. That happens when a pipelined Fetch request restarts the leader's
-    /// latency timer for the follower.
+    /// The lowest latency that a follower has sustained for two consecutive measurements.
+    ///
+    /// A single measurement is not enough, because it can be too low. The leader times how long the follower takes to
+    /// acknowledge records, and a pipelined Fetch request can restart that timer.
     private struct Baseline {
         var latest: Duration
         /// The lowest latency that the follower has sustained for two consecutive measurements, or nil until the
@@ -85,8 +87,8 @@ public struct SlowReplicaDetector: Sendable {
         var holdTime = SlowReplicaDetector.holdTimeMin
         /// The time at which the log directory last stopped counting as slow.
         var recoveredAt: Instant?
-        /// The last time at which the broker that has this log directory reported the directory as slow. That broker
-        /// measures the directory in the partitions that it leads.
+        /// The last time at which the log directory's own broker reported the directory as slow. A broker detects its
+        /// own slow disk from the latency of the partitions that it leads.
         var confirmedAt: Instant?
         var followsLeadership = false
         var cause = SlowReplica.Cause.link
@@ -111,9 +113,9 @@ public struct SlowReplicaDetector: Sendable {
     private var slowSyncs: (current: Set<ReplicaLocation>, previous: Set<ReplicaLocation>) = (
         [], []
     )
-    /// Reference latencies from other brokers, for the current and for the previous interval. A broker that finds a
-    /// leader to be slow reports the latency of healthy replicas. The key is that leader's broker ID. The detector
-    /// compares the leader's latency with the reported latency.
+    /// The normal latencies that other brokers have reported in the current and in the previous interval. When another
+    /// broker finds that a leader is slow, it reports the latency that it measures for healthy replicas. The detector
+    /// compares the slow leader's latency with that value. The key is the slow leader's broker ID.
     private var references: (current: [BrokerID: Duration], previous: [BrokerID: Duration]) = (
         [:], [:]
     )
@@ -122,8 +124,8 @@ public struct SlowReplicaDetector: Sendable {
 
     // MARK: Events
 
-    /// Records the mean latency of `follower` in the current interval, and updates the lowest latency that the follower
-    /// has sustained.
+    /// Records the mean latency of `follower` in the current interval, and updates the follower's baseline. The
+    /// baseline is the lowest latency that the follower has not exceeded in two consecutive measurements.
     public mutating func recordMeanLatency(_ latency: Duration, of follower: BrokerID) {
         let lowest = baselines[follower].map {
             min($0.lowest ?? .seconds(Int32.max), max($0.latest, latency))
@@ -174,22 +176,25 @@ public struct SlowReplicaDetector: Sendable {
         return sample.reading.latency < baseline * Self.outlierFactor
     }
 
-    /// Records that a broker has reported a slow sync of its log directory `location`, whose path is `path`. A high
-    /// latency of that directory is then attributed to the disk instead of the network.
+    /// Records that a broker has reported a slow sync in the log directory `location`, whose path is `path`. If the
+    /// replicas in that directory are slow, the detector then blames the disk instead of the network.
     public mutating func slowSyncReported(at location: ReplicaLocation, path: String) {
         slowSyncs.current.insert(location)
         histories[location]?.cause = .disk(path: path)
     }
 
-    /// Stores a report from another broker that has found `leader` to be slow. `latency` is the latency that the
-    /// reporting broker has measured for healthy replicas. The detector compares the latency of `leader` with it.
+    /// Stores another broker's report that `leader` is slow.
+    ///
+    /// - Parameter latency: The latency that the reporting broker has measured for healthy replicas. The detector uses
+    ///   this value as a baseline when it decides whether `leader` is slow.
     public mutating func referenceReported(_ latency: Duration, for leader: BrokerID) {
         references.current[leader] = latency
     }
 
-    /// Marks a follower's log directory as slow, because the follower's broker has reported its own disk as slow. That
-    /// broker has detected the slow disk in the partitions that it leads, and hands over their leadership. Without this
-    /// mark, the slow broker would rejoin the ISR of such a partition right after the handover.
+    /// Marks a follower's log directory as slow, because the follower's broker has reported its own disk as slow.
+    ///
+    /// A broker that detects its own slow disk hands over the leadership of its partitions. Without this mark, the new
+    /// leader would add the slow broker to the ISR again right after the handover.
     public mutating func slowDiskConfirmed(
         at location: ReplicaLocation, path: String, latency: Duration, reference: Duration,
         now: Instant

@@ -26,8 +26,8 @@ package enum BackupCommand: Tool {
         "from", .value("url"),
         "The backup to list, verify or test: s3://bucket/prefix or file:///path.")
     private static let clientFlags = [Flag.bootstrapServer, Flag.commandConfig]
-    /// The first words of an error message of the subcommands `list` and `verify`. They print the message if a restore
-    /// from the newest restore point would lose records.
+    /// The start of the error message that `martlet backup list` and `martlet backup verify` print if a restore from
+    /// the newest restore point would lose records.
     private static let verdictOutcome = "A restore of the newest point would stop"
 
     package static func run(
@@ -118,8 +118,8 @@ package enum BackupCommand: Tool {
             verdict.print(to: output, isQuick: isQuick)
         }
         try await backup.requireAcceptance(of: verdict, arguments, outcome: verdictOutcome)
-        // Fail if the backup chain with the newest readable restore point, or a later chain, is damaged. A newer
-        // restore point may then be in an unreadable object at the end of the damaged chain.
+        // `chain` is the backup chain with the newest readable restore point. Exit with a failure if this chain or a
+        // later chain is damaged, because the unreadable objects may contain an even newer restore point.
         return damagedChain < chain.number ? ExitCode.success : ExitCode.failure
     }
 

@@ -89,9 +89,11 @@ package struct ClusterRestore: Sendable {
     /// The ID of the new cluster.
     package var clusterID: String { chosenClusterID ?? plan.clusterID }
 
-    /// True if the user has specified the new cluster's ID. By default, the restore derives the ID from the restore
-    /// point and the replica placement. Nodes that were restored with different options then have different cluster IDs
-    /// and reject each other. An ID from the user does not provide that protection.
+    /// True if the user has specified the new cluster's ID.
+    ///
+    /// By default, the ID is derived from the restore point and the replica placement. Nodes that were restored with
+    /// different options therefore get different cluster IDs, and cannot form a cluster. A user-specified ID does not
+    /// prevent that mistake.
     var hasChosenClusterID: Bool { clusterID != plan.clusterID }
 
     /// The first records of the new cluster's metadata log.

@@ -27,11 +27,13 @@ struct RestoreAttachment: Sendable {
     /// The config records for the new cluster that keep it from changing the original cluster's tiered storage bucket,
     /// and from reading remote records that were written after the restore point.
     private(set) var configs: [ConfigRecord] = []
-    /// The lines of output that describe which records stay in the bucket.
+    /// The lines of output that tell the user which records the restored cluster will read from the tiered storage
+    /// bucket. The restore does not copy these records to disk.
     private(set) var report: [String] = []
     private let bucket: Bucket
 
-    /// Compares the bucket with the restore point, and decides which records stay in the bucket.
+    /// Compares the tiered storage bucket with the restore point. Decides which records the restored cluster reads from
+    /// that bucket, so that the restore need not copy them to disk.
     init(_ source: LocatedPoint, in backup: BackupAccess, bucket: Bucket) async throws(ToolFailure)
     {
         self.bucket = bucket
@@ -116,7 +118,7 @@ struct RestoreAttachment: Sendable {
     /// offset and has no offset gap.
     private struct RemotePrefix {
         let size: Int64
-        /// The manifest of the last remote segment in this part of the log.
+        /// The manifest of the last remote segment that belongs to this `RemotePrefix`.
         let manifest: SegmentManifest
         /// The offset, the leader epochs and the producer state at the end of the last remote segment.
         let state: LogContinuation

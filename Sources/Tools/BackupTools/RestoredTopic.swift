@@ -11,8 +11,11 @@ internal import ToolKit
 /// One topic that is restored into a running cluster. This type describes the topic's content in the restore point, and
 /// creates and configures the new topic.
 struct RestoredTopic {
-    /// The topic's `max.message.bytes` during the restore, before a number that identifies the restore is added. The
-    /// value must be large enough for the topic's largest record.
+    /// The base value for the topic's `max.message.bytes` during a restore. It must be large enough for the topic's
+    /// largest record.
+    ///
+    /// Each restore adds its own number to this value, so that `--resume` can recognize the topic by the resulting
+    /// limit.
     private static let recordBytesMax: Int64 = 64 << 20
     private static let sizeLimitKey = "max.message.bytes"
 
@@ -134,7 +137,7 @@ struct RestoredTopic {
     }
 
     /// Checks that the target topic was created by an interrupted run of this restore, and throws otherwise. Returns
-    /// true if that run preserves the records' original offsets.
+    /// true if the interrupted run was restoring the records at their original offsets.
     func checkIsUnfinished(_ admin: Admin) async throws(ToolFailure) -> Bool {
         let existing = try await admin.requireTopic(target)
         let limits = try await requireSuccess(

@@ -6,8 +6,8 @@ internal import Synchronization
 internal import TextFormats
 internal import ToolKit
 
-/// A cluster of one node that `martlet up --fixture` runs in a child process. That process removes the cluster's files
-/// when it is stopped, and also when this process ends.
+/// A single-node cluster that runs in a child process (`martlet up --fixture`). The child process removes the cluster's
+/// files when the child is stopped, and also when the parent process exits.
 final class TemporaryCluster: Sendable {
     private static let pollInterval = Duration.milliseconds(50)
 

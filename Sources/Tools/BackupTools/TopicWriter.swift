@@ -43,7 +43,8 @@ struct TopicWriter {
 
     /// Registers the partitions of a topic with this writer, so that the writer can restore their records.
     ///
-    /// - Parameter ends: If an interrupted restore is resumed, the current end offsets of the target partitions.
+    /// - Parameter ends: The current end offsets of the target partitions. Pass these offsets only when resuming an
+    ///   interrupted restore.
     mutating func begin(
         _ topic: RestoredTopic, keepsOffsets: Bool, ends: [TopicPartition: Int64] = [:],
         lastRecords: [TopicPartition: ConsumerRecord] = [:]

@@ -82,8 +82,9 @@ enum ConsoleCommand: Tool {
         } catch {
             throw .failed(error.description)
         }
-        // If a flag is absent, read the equivalent `console.*` node setting from the client properties. The console's
-        // messages name these settings, so the settings must also work when the console runs as this separate command.
+        // If a flag is absent, read the equivalent `console.*` setting from the client properties. These settings
+        // normally configure a console that runs inside a node. They must work for this command too, because the
+        // console's messages refer the user to them.
         func values(_ flag: String, or setting: String) -> [String] {
             let listed = (properties[setting] ?? "").split { $0 == "," || $0 == " " }
             return arguments.has(flag) ? arguments.values(flag) : listed.map(String.init)

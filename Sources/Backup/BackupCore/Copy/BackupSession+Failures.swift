@@ -14,9 +14,10 @@ extension BackupSession {
     /// were left out as unreadable.
     package mutating func beginPass() { leftOut = [] }
 
-    /// Receives the high watermarks up to which the backup will fetch the partition logs, and records which partitions
-    /// are still empty. Also plans the extra fetches that check whether the leaders still have the batches that were
-    /// backed up earlier.
+    /// Handles the partitions' current high watermarks. The backup will fetch each log up to its high watermark.
+    ///
+    /// This method records which partitions are still empty. It also schedules extra fetches, which check that the
+    /// leaders still have the batches that were backed up earlier.
     package mutating func receive(
         highWatermarks: [TopicPartition: Offset], in topology: ClusterTopology, now: Timestamp
     ) {
@@ -32,8 +33,8 @@ extension BackupSession {
         planChecks(highWatermarks: highWatermarks, now: now)
     }
 
-    /// The partitions that have never had a record according to their leaders, in ascending order. The list omits the
-    /// partitions that the backup has left out of the next restore point because it could not read them.
+    /// The partitions whose leaders report that the partition has never had a record, in ascending order. The list
+    /// omits the unreadable partitions that the backup has left out of the next restore point.
     package var emptyPartitions: [TopicPartition] {
         includedPartitions.filter { trackers[$0]?.emptyLog != nil }
     }

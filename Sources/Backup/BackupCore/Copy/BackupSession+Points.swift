@@ -40,8 +40,8 @@ extension BackupSession {
         for partition in partitions { trackers[partition]?.releaseChanges() }
     }
 
-    /// Receives one reading of the high watermarks of all included partitions. The caller must not fetch records
-    /// between `beginAttempt()` and the first reading.
+    /// Receives the result of one query for the high watermarks of all partitions that the restore point includes. The
+    /// caller must not fetch records between `beginAttempt()` and the first such query.
     package mutating func receive(highWatermarks: [TopicPartition: Offset]) {
         for partition in includedPartitions {
             let position = trackers[partition]?.progress.position
@@ -55,8 +55,8 @@ extension BackupSession {
         }
     }
 
-    /// Receives the producers for which no transaction marker was being written between the last reading of the high
-    /// watermarks and the next reading.
+    /// Records the producers for which no coordinator is writing commit or abort markers. The caller must determine
+    /// these producers after it has read the high watermarks, and before it reads the high watermarks again.
     package mutating func receive(producersWithoutPendingMarkers: Set<ProducerID>) {
         attempt?.readings.record(producersWithoutPendingMarkers: producersWithoutPendingMarkers)
     }

@@ -47,10 +47,10 @@ extension BackupSession {
             let gaps = gaps(of: partition)
             if !gaps.isEmpty, probes.gapCheckTime.map({ hasWaited(since: $0, now: now) }) ?? true {
                 probes.gapCheckTime = now
-                // Fetch only the first and the last offset of each skipped range, because only these two offsets are
-                // known to have been unreadable. If a test fetch succeeds, the backup copies the log again. An offset
-                // inside the range may always have been readable, so testing such an offset could restart the copy
-                // endlessly.
+                // Check whether the offset ranges that the backup has skipped are readable now. If so, the backup
+                // copies the log again. Fetch only the first and the last offset of each range, because only these two
+                // offsets are known to have been unreadable. An offset in between may always have been readable.
+                // Fetching that offset would succeed every time, so the backup would copy the log again and again.
                 probes.checks = gaps.flatMap { gap -> [LogProbes.Check] in
                     [.gap(gap, at: gap.lowerBound), .gap(gap, at: gap.upperBound - 1)]
                 }
@@ -83,12 +83,13 @@ extension BackupSession {
         }
     }
 
-    /// Returns the index in `tracker.probes.checks` of the next test fetch to send to the leader, or nil if no test can
-    /// run now. The backup must have copied the log up to its high watermark.
+    /// Returns the index in `tracker.probes.checks` of the next check to run, or nil if no check can run now. A check
+    /// is a fetch that examines the leader's log instead of copying records. Call this method only after the backup has
+    /// copied the log up to its high watermark.
     ///
-    /// An `earlierCopy` test checks whether the leader still has the last batch of an earlier backup of the partition.
-    /// The method skips that test if the current backup of the partition ends with the same batch. The method postpones
-    /// the test while the current backup lacks offsets that the earlier backup has.
+    /// An `earlierCopy` check tests whether the leader still has the last batch of an earlier backup of the partition.
+    /// The check is skipped if the current backup ends with the same batch. The check is postponed while the current
+    /// backup lacks offsets that the earlier backup has.
     func nextCheck(of tracker: LogTracker) -> Int? {
         guard attempt == nil else { return nil }
         return tracker.probes.checks.firstIndex { check in
@@ -100,8 +101,9 @@ extension BackupSession {
         }
     }
 
-    /// Receives the response to a fetch that only examines the leader's log (see `LogProbes`). Returns false if the
-    /// caller must read the log's start offset and high watermark again before the next fetch.
+    /// Handles the response to a probe. A probe is a fetch that checks what the leader has at some offset, instead of
+    /// copying the next records (see `LogProbes`). Returns false if the caller must read the log's start offset and
+    /// high watermark again before the next fetch.
     ///
     /// - Parameter records: The returned records, or nil if the leader cannot serve the offset.
     mutating func receive(probed records: SharedBytes?, of fetch: Fetch, now: Timestamp)
@@ -134,13 +136,14 @@ extension BackupSession {
         return true
     }
 
-    /// Detects records that the source cluster has lost in compacted partitions (docs/design/backup.md). The backup
-    /// normally checks that the leader still has the last batch of the partition's earlier backup, but compaction may
-    /// have removed that batch. In that case, this method checks that the partition's new backup has the record keys
-    /// that were sampled from the earlier backup (`KeySample`).
+    /// Detects records that the source cluster has lost in compacted partitions (docs/design/backup.md).
+    ///
+    /// To detect a loss, the backup normally checks that the leader still has the last backed-up batch. That check does
+    /// not work if compaction has removed the batch. The backup therefore remembers some record keys (`KeySample`).
+    /// When the backup copies the partition again, this method checks that the new copy has these keys.
     ///
     /// Call this method only after the end offsets of the restore point are known. Before that, the newest record with
-    /// a sampled key may still lie beyond the offsets that have been copied.
+    /// a sampled key may not have been copied yet.
     mutating func compareKeySamples(now: Timestamp) {
         for partition in includedPartitions {
             guard let id = logIDs[partition], let sample = state.keySamples[id],
@@ -171,16 +174,16 @@ extension BackupSession {
         trackers[partition]?.probes.failure = (fetch.offset, since)
         let error = BackupError(
             "\(partition) cannot be read at offset \(fetch.offset.rawValue): \(cause).")
-        // Never skip unreadable offsets in `__consumer_offsets`, which is the only log without a log ID. Skipping would
-        // lose offset commits, so some groups would be restored with outdated offsets. The backup could not even report
-        // which groups are affected.
+        // Never skip unreadable offsets in `__consumer_offsets`, which is the only topic without entries in `logIDs`.
+        // Skipping would lose offset commits, so some groups would be restored with outdated offsets. The backup could
+        // not even report which groups are affected.
         guard attempt == nil, logIDs[partition] != nil, hasWaited(since: since, now: now) else {
             throw error
         }
         guard fetch.offset == tracker.progress.position else {
-            // The failed fetch did not request new records. It requested the last copied batch again, to check that the
-            // leader still has that batch. Omit this check, as if retention had deleted the batch, and continue to copy
-            // the log.
+            // The failed fetch did not request new records. Its purpose was to verify that the leader still has the
+            // last batch that the backup has copied. Skip that verification, as the backup also does if retention has
+            // deleted the batch, and continue to copy the log.
             trackers[partition]?.confirmedEpoch = fetch.leaderEpoch
             return
         }
@@ -227,7 +230,8 @@ extension BackupSession {
         guard let id = logIDs[partition],
             let read = try trackers[partition]?.read(SharedBytes(joining: replacement + [records]))
         else { return }
-        // Discard the key sample, because the skipped records may have replaced or deleted any sampled key.
+        // Discard the record keys that the backup has sampled to detect data loss. The records in `gap` were not
+        // copied, and they may have overwritten or deleted any of these keys.
         state.keySamples[id] = nil
         store(read, of: partition, from: gap.lowerBound)
         var gaps = state.gaps[id] ?? []

@@ -60,8 +60,8 @@ package struct BackupSession {
     static let checkpointInterval: Int64 = 64
     /// Kafka's default of `delete.retention.ms`.
     private static let defaultTombstoneRetention = Duration.hours(24)
-    /// If the backup lags behind a compacted log by at least this time, the backup assumes that it may have missed
-    /// tombstones. During such a lag, someone may have lowered `delete.retention.ms` temporarily, so that compaction
+    /// The lag at which the backup assumes that it may have missed tombstones of a compacted log. While the backup
+    /// lags, it may not notice that someone has temporarily lowered `delete.retention.ms`. Compaction may then have
     /// removed tombstones before the backup copied them.
     private static let unobservedTimeMax = Duration.minutes(5)
 
@@ -146,8 +146,8 @@ package struct BackupSession {
         }
     }
 
-    /// Returns true if the backup already copies the partitions in `topology`, so that `adopt(_:now:)` would change
-    /// nothing.
+    /// Returns true if the set of partitions that the backup is copying is up to date with `topology`. In that case,
+    /// `adopt(_:now:)` would change nothing.
     package func matches(_ topology: ClusterTopology) -> Bool {
         let wanted = wantedPartitions(in: topology)
         return wanted.count == trackers.count
@@ -323,8 +323,8 @@ package struct BackupSession {
         return false
     }
 
-    /// Adds the record batches of a fetch response to the backup. The method handles a corrupt batch in the same way as
-    /// an offset that the leader cannot serve.
+    /// Adds the record batches of a fetch response to the backup, up to the first corrupt batch. If the response starts
+    /// with a corrupt batch, the method treats the fetch as failed (see `receiveFailure`).
     private mutating func copyIntactBatches(
         _ records: SharedBytes, of fetch: Fetch, _ log: ArchivedLog, now: Timestamp
     ) throws(BackupError) -> Bool {
@@ -369,7 +369,11 @@ package struct BackupSession {
         return true
     }
 
-    /// Adds fetched batches to the next backup object, and updates the log's retention summary and key sample.
+    /// Adds fetched batches to the next backup object.
+    ///
+    /// Also updates two samples of the partition. The backup uses the sampled timestamps (`RetentionSummary`) to detect
+    /// records that were deleted early. It uses the sampled keys (`KeySample`) to detect that a compacted partition was
+    /// rolled back.
     mutating func store(_ read: LogTracker.Read, of partition: TopicPartition, from: Offset) {
         guard let tracker = trackers[partition] else { return }
         if !read.batches.isEmpty { trackers[partition]?.emptyLog = nil }
@@ -383,8 +387,8 @@ package struct BackupSession {
             if settings.compactedTopics.contains(partition.topic) {
                 state.keySamples[id, default: KeySample()].add(read.batches)
             } else if settings.retention[partition.topic] == nil {
-                // The backup has not read the topic's configs yet, so the topic may be compacted. Keep the key sample
-                // current.
+                // The backup has not read the topic's configs yet, so the topic may be compacted. If the backup has a
+                // sample of the partition's most recent record keys, keep that sample up to date.
                 state.keySamples[id]?.add(read.batches)
             } else {
                 state.keySamples[id] = nil
@@ -413,8 +417,8 @@ package struct BackupSession {
         return lag >= retention || isBehind || hasPoint && lag >= Self.unobservedTimeMax
     }
 
-    /// Records that every readable log has been copied up to a high watermark that was read after the time `start`.
-    /// Sets `isBehind` for the logs that the backup could not read.
+    /// Records that the backup has caught up to the time `start`: it has copied all records that were below the high
+    /// watermarks at that time. Logs that the backup could not read are the exception, and are marked as `isBehind`.
     package mutating func completePass(startedAt start: Timestamp) {
         state.caughtUpTime = start
         for partition in partitions {

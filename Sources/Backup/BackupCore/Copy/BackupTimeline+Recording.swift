@@ -62,10 +62,11 @@ extension BackupTimeline {
         do {
             configs = try old.state.settings.map(MetadataRecord.init(framed:)).topicConfigs
         } catch {
-            // The stored topic configs cannot be decoded, so continue without retention settings. A data loss is
-            // normally reported only until retention would have deleted the lost records, but the losses that this call
-            // finds are then reported forever. Ignoring the error is safe, because a restore of the previous restore
-            // point reports the damaged configs.
+            // The stored topic configs cannot be decoded, so continue without them. Ignoring the error is safe, because
+            // an attempt to restore `old` reports the damaged configs.
+            //
+            // The configs are needed only for the retention time, after which the backup stops reporting lost records.
+            // Without the configs, the report of a loss that this call finds never expires.
             configs = [:]
         }
         var events: [Event] = []
@@ -199,9 +200,10 @@ extension BackupTimeline {
 }
 
 extension BackupTimeline.Event {
-    /// Creates a timeline event for records that the source cluster has lost. `copies` describes the earlier backups of
-    /// the affected partitions. The event starts at the time of the oldest of these backups, and ends at the time of
-    /// the restore point `new`.
+    /// Creates a `BackupTimeline` event that reports records which the source cluster has lost. The event's time range
+    /// starts at the oldest copy in `copies`, and ends at the restore point `new`.
+    ///
+    /// - Parameter copies: The copies of the affected partitions in earlier restore points.
     fileprivate init(
         _ kind: Kind, of copies: [EarlierCopy], from old: WrittenPoint, to new: WrittenPoint
     ) {

@@ -1,38 +1,38 @@
 internal import Model
 
-/// The comparison of each partition in a new restore point with the earlier backup copies of that partition, which
-/// detects records that the source cluster has lost (docs/design/backup.md).
+/// Detects records that the source cluster has lost. To do so, this type compares each partition in a new restore point
+/// with the earlier backup copies of that partition (docs/design/backup.md).
 ///
-/// The comparison with an earlier copy has one of three results: the new copy continues the history of the earlier
-/// copy, the partition has returned to an earlier state (a *rewind*), or the comparison stays *open* until a later
-/// point because the new copy is incomplete.
+/// Each comparison has one of three results:
+/// - The new copy continues the earlier copy.
+/// - The partition has returned to an earlier state (a *rewind*).
+/// - The new copy is incomplete, so the comparison stays *open* until a later restore point.
 struct CopyComparison {
     /// The changes to the source cluster's logs that the backup has detected since the previous restore point, such as
     /// backed-up batches that the leaders have lost or compacted.
     struct Evidence {
-        /// The logs that the backup has copied again from the beginning since the previous restore point, although the
-        /// logs were not truncated. Compaction is one reason for such a repeated copy. A repeated copy does not
-        /// indicate that the source cluster has lost records.
+        /// The logs that the backup has copied again from the beginning for a reason other than truncation, such as
+        /// compaction. Only copies since the previous restore point are listed. Such a copy does not indicate that the
+        /// source cluster has lost records.
         var repeatedLogs: Set<LogID> = []
-        /// The backup checks whether each leader still has the last batch of each earlier backup of its partition. This
-        /// property holds the batches that the leader no longer has, by partition.
+        /// The backed-up batches that the partition's leader no longer has, by partition. To find these batches, the
+        /// backup looks up the last batch of each earlier backup in the leader's log.
         var lostBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
-        /// The backup checks whether each leader still has the last batch of each earlier backup of its partition. This
-        /// property holds the batches for which that check is impossible, because the leader has compacted its log.
+        /// The batches of earlier backups that can no longer be compared with the leader's log, because the leader has
+        /// compacted that log. The backup normally looks for these batches on the leader to detect lost records.
         var compactedBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
     }
 
-    /// The maximum number of earlier backup copies of one partition that can wait for a later comparison. Beyond this
-    /// limit, the newest copies are dropped.
+    /// To detect lost records, the backup compares each new copy of a partition with the partition's earlier copies.
+    /// While the new copy is incomplete, at most this many earlier copies wait for that comparison. If there are more,
+    /// only the oldest copies are compared.
     private static let openCopiesMax = 16
 
-    /// The earlier backups of each partition whose new backup is still incomplete. The comparison of the earlier
-    /// backups with the new backup must wait for a later restore point. The dictionary key is the log ID of the new
-    /// backup.
+    /// The earlier backup copies of a log that cannot be compared with its new copy yet, because the new copy is
+    /// incomplete. These comparisons wait for a later restore point. The key is the log ID of the new copy.
     private(set) var open: [LogID: [EarlierCopy]] = [:]
-    /// The partitions whose log in the source cluster has returned to an earlier state, grouped by topic. The array has
-    /// one element for each such partition. That element describes the largest earlier backup of the partition that
-    /// contains records which the source cluster has lost.
+    /// For each topic, one entry for each partition that has lost records in the source cluster. The entry describes an
+    /// earlier backup copy that still contains lost records. If there are several such copies, the largest is chosen.
     private(set) var rewound: [Identifier: [EarlierCopy]] = [:]
 
     init(of new: WrittenPoint, after old: WrittenPoint?, _ evidence: Evidence) {
@@ -71,8 +71,8 @@ struct CopyComparison {
         var (undecided, lost): ([EarlierCopy], EarlierCopy?) = ([], nil)
         for var copy in old.copies(of: earlier, replacedBy: later.id, inChain: new.chain) {
             if !hasDiverged, isUnread || copy.hasOffset(in: gaps) {
-                // Exclude the offsets below the log start offset from the comparison, because the `BackupTimeline`
-                // records their deletion as a separate event.
+                // Do not compare the offsets below the new copy's log start offset. The source cluster has deleted
+                // those records, and the backup's event history (`BackupTimeline`) reports that deletion separately.
                 copy.offsets = copy.offsets.clamped(to: offsets.lowerBound..<Offset(.max))
                 let isContained =
                     isUnread

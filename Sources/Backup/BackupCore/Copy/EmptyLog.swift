@@ -7,16 +7,18 @@ internal import Model
 /// `--accept-loss`. The restore still prints a warning, because the leader may have accepted records after its last
 /// response to the backup.
 struct EmptyLog {
-    /// The longest allowed time between the last response of an empty partition's leader and the metadata that shows
-    /// the partition as offline. After a longer time, the partition no longer counts as empty, because it may have
-    /// received records. The limit is long enough for the broker session timeout, and for the requests that time out
-    /// meanwhile.
+    /// The longest time for which the backup assumes that an empty partition has stayed empty. The time starts at the
+    /// leader's last response. If the backup learns only after this time that the partition is offline, the partition
+    /// no longer counts as empty, because it may have received records.
+    ///
+    /// The limit leaves enough time for the broker's session to expire, and for the backup's requests to time out.
     static let unobservedTimeMax = Duration.minutes(1)
 
     /// The time at which the leader last reported the high watermark 0.
     var time: Timestamp
     private(set) var leaderEpoch: LeaderEpoch
-    /// True if the leader that reported the high watermark 0 is gone, and no other leader has been elected since.
+    /// True if the partition has lost its leader since the backup saw that the partition was empty, and no new leader
+    /// has been elected yet.
     private(set) var isOffline = false
 
     init(at time: Timestamp, leaderEpoch: LeaderEpoch) {

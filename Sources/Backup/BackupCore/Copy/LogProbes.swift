@@ -23,10 +23,11 @@ struct LogProbes {
 
     /// The high watermark up to which the backup is currently copying the log.
     var highWatermark = Offset.zero
-    /// The planned tests of the leader's log that have not been completed yet.
+    /// The pending fetches that test whether the leader still has a batch that was copied earlier, or can now serve
+    /// offsets that were skipped as unreadable.
     var checks: [Check] = []
-    /// The number of empty responses to the fetches that test whether skipped offsets are readable again. The count
-    /// restarts whenever the backup plans a new list of `checks`.
+    /// The number of empty fetch responses that the backup has received while retrying offsets that it had skipped as
+    /// unreadable. `planChecks` resets the count to 0.
     var emptyResponseCount = 0
     /// The time at which the backup last checked whether the leader serves the skipped offsets again.
     var gapCheckTime: Timestamp?
@@ -54,8 +55,8 @@ struct GapSearch {
         (start, end, unreadable) = (offsets.lowerBound, offsets.upperBound, offsets.lowerBound)
     }
 
-    /// The offset that the search fetches next, or nil if the search has reached the high watermark without finding a
-    /// readable offset.
+    /// The next offset to try in the search for a readable offset. The value is nil if the search has reached the high
+    /// watermark without finding a readable offset.
     var nextOffset: Offset? {
         if let readable { return unreadable + max((readable - unreadable) / 2, 1) }
         guard unreadable.next < end else { return nil }

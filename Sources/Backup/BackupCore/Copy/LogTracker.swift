@@ -52,7 +52,8 @@ package struct LogTracker {
     /// True while the log is being copied again for a reason other than truncation, for example because the previous
     /// copy may have missed tombstones. The value becomes false when the new copy has caught up.
     var isRepeatedCopy = false
-    /// The time of the first failure to read this log since the log was last read for a restore point.
+    /// The time at which reads of this log began to fail, or nil if no read has failed. The value is reset to nil when
+    /// the log is included in a restore point.
     var failingSince: Instant?
     /// True if the copy may lag far behind the leader, because an earlier backup process started the copy or the log
     /// was unreadable. The value becomes false when the copy has caught up.
@@ -60,8 +61,8 @@ package struct LogTracker {
     /// The leader's last report that the log has never had a record, or nil if the log may have records.
     var emptyLog: EmptyLog?
     var probes = LogProbes()
-    /// The transactions whose commit or abort marker the tracker has read during the current search for transactionally
-    /// consistent end offsets. That search begins with `holdChanges()`.
+    /// The transactions whose commit or abort marker the tracker has read since the call of `holdChanges()`. The caller
+    /// needs these transactions to choose end offsets that split no transaction (`ConsistentCut`).
     private var endedTransactions: [TransactionPart] = []
     /// The non-transactional offset commits that were read since `holdChanges()`.
     private var heldCommits: [OffsetCommit] = []
@@ -95,16 +96,16 @@ package struct LogTracker {
     /// The number of committed group offsets that the tracker stores.
     package var groupOffsetCount: Int { commits.count }
 
-    /// The transactions that have ended in this log since `holdChanges()` was called, followed by the transactions that
-    /// are still open. The search for transactionally consistent end offsets (`ConsistentCut`) must decide whether to
-    /// include each of these transactions.
+    /// The transactions of this log that a new restore point may or may not include. `ConsistentCut` makes that
+    /// decision. The list starts with the transactions that have ended since the call of `holdChanges()`, and continues
+    /// with the open transactions.
     package var transactions: [TransactionPart] { endedTransactions + progress.openTransactions }
 
-    /// Returns the next fetch to send to the leader. The fetch starts at the last copied batch if the tracker must
-    /// check that the leader still has that batch.
+    /// Returns the next fetch to send to the leader.
     ///
-    /// If the leader's log is shorter than the copied log, the leader cannot return the last copied batch. The fetch
-    /// then starts after that batch, so that the response reveals whether the leader has lost records.
+    /// Until the copy has been checked in the current leader epoch, the fetch rereads the last copied batch to confirm
+    /// that the leader still has it. This is impossible if the leader's log is shorter than the copy. In that case, the
+    /// fetch starts after the last copied batch, and the response reveals whether the leader has lost records.
     package func nextFetch(leaderEnd: Offset, leaderEpoch: LeaderEpoch) -> BackupSession.Fetch {
         let repeated = progress.position <= leaderEnd ? comparisonOffset(in: leaderEpoch) : nil
         return BackupSession.Fetch(
@@ -112,8 +113,8 @@ package struct LogTracker {
             lastFetchedEpoch: progress.lastEpoch, leaderEpoch: leaderEpoch)
     }
 
-    /// Returns the part of this log that a restore point contains if the backup currently cannot read the log. The
-    /// offset range ends after the last copied batch. The result also has an abort marker for each open transaction.
+    /// Returns the offset range that has been copied so far, with an abort marker for each open transaction. A restore
+    /// point uses this range if the backup currently cannot read the log.
     func cutOfCopiedBatches(leaderEpoch: LeaderEpoch) -> LogCut {
         LogCut(
             offsets: logStartOffset..<max(logStartOffset, progress.position),
@@ -123,14 +124,18 @@ package struct LogTracker {
             })
     }
 
-    /// Makes the tracker keep newly read offset commits and ended transactions in separate lists until
-    /// `releaseChanges()` is called. The caller is about to search for transactionally consistent end offsets
-    /// (`ConsistentCut`), and these commits and transactions may lie beyond the end offsets that the search chooses.
+    /// Makes the tracker keep new offset commits and newly ended transactions in separate lists, until
+    /// `releaseChanges()` is called.
+    ///
+    /// Call this method before a search for end offsets that split no transaction (`ConsistentCut`). The search may
+    /// choose end offsets that exclude some of the new commits and transactions.
     package mutating func holdChanges() { isHolding = true }
 
-    /// Applies the offset commits that the tracker has held back since `holdChanges()`, and forgets the transactions
-    /// that have ended. The tracker no longer needs them separately, because every later search for consistent end
-    /// offsets (`ConsistentCut`) includes these commits and transactions.
+    /// Ends the mode that `holdChanges()` has started. Applies the offset commits that were held back, and clears the
+    /// list of the transactions that ended in the meantime.
+    ///
+    /// The list is no longer needed, because all end offsets that a later search (`ConsistentCut`) can choose lie after
+    /// these commits and transactions.
     package mutating func releaseChanges() {
         isHolding = false
         Self.merge(

@@ -10,7 +10,8 @@ package struct WrittenPoint: Sendable {
 
     /// Creates the restore point that a backup object holds.
     ///
-    /// - Parameter state: The state after the object of `manifest`, which must have a restore point.
+    /// - Parameter manifest: The manifest of the backup object. The object must have a restore point.
+    /// - Parameter state: The state of the backup after that object was written.
     package init(_ manifest: ObjectManifest, _ state: BackupState) {
         chain = manifest.name.chain
         time = manifest.newestPointTime
@@ -25,9 +26,10 @@ package struct WrittenPoint: Sendable {
             .union(state.earlierCopies.values.joined().map(\.chain))
     }
 
-    /// Returns the descriptions of one partition's backups, oldest first. The last element describes the partition in
-    /// this restore point. The other elements describe earlier backups that have not been compared with this restore
-    /// point yet. That comparison detects records that the source cluster has lost.
+    /// Returns a description of each copy that the backup has made of one partition, oldest first.
+    ///
+    /// The last element describes the copy in this restore point. The other elements describe earlier copies that still
+    /// have to be compared with this restore point, to detect records that the source cluster has lost.
     func copies(of id: LogID) -> [EarlierCopy] {
         let own = state.cuts[id].map {
             EarlierCopy(
@@ -38,20 +40,25 @@ package struct WrittenPoint: Sendable {
         return (state.earlierCopies[id] ?? []) + (own.map { [$0] } ?? [])
     }
 
-    /// Returns the backups of a partition with which the next restore point must be compared to detect lost records. If
-    /// the log ID and the backup chain are both unchanged, the next restore point only appends to the partition's
-    /// backup in this restore point. The result then omits that backup.
+    /// Returns the existing backups of a partition that must be compared with the next restore point to detect lost
+    /// records.
+    ///
+    /// The result normally includes the partition's backup in this restore point. That backup is omitted if the next
+    /// restore point merely appends to it, which is the case if `successor` equals `id` and the backup chain stays the
+    /// same.
     ///
     /// - Parameters:
-    ///   - id: The partition's log ID in this restore point.
-    ///   - successor: The partition's log ID in the next restore point.
+    ///   - id: The ID of the partition's backed-up log in this restore point. The ID changes whenever the partition is
+    ///     copied again from the beginning.
+    ///   - successor: The ID of the partition's backed-up log in the next restore point.
     ///   - next: The number of the next restore point's backup chain.
     func copies(of id: LogID, replacedBy successor: LogID, inChain next: Int64) -> [EarlierCopy] {
         chain == next && id == successor ? state.earlierCopies[id] ?? [] : copies(of: id)
     }
 
-    /// Returns the description of each partition's largest backup, measured in offsets. The candidates are the
-    /// partition's backup in this restore point, and the earlier backups that this restore point still tracks.
+    /// Returns, for each partition, the backed-up copy that covers the most offsets. A partition can have several
+    /// copies: the copy in this restore point, and older copies that have not been compared with this restore point
+    /// yet.
     func largestCopies(of partitions: [RestorePoint.Partition]) -> [EarlierCopy] {
         partitions.compactMap { copies(of: $0.id).max { $0.offsetCount < $1.offsetCount } }
     }

@@ -6,24 +6,26 @@ package import Model
 ///
 /// The algorithm uses three terms:
 ///
-/// - A *reading* lists the high watermark of every log. Each reading ends before the next reading starts.
+/// - A *reading* is one round of requests for the high watermarks of all logs. Readings do not overlap in time.
 /// - A producer has *no pending markers* if its transaction coordinator is not writing transaction markers for it. The
-///   coordinators are queried between each two readings.
+///   backup asks the coordinators about this between consecutive readings.
 /// - A *part* of a transaction (`TransactionPart`) consists of the batches that the transaction wrote to one partition.
 ///
-/// The cut starts at the high watermarks of the first reading, and grows until these rules hold:
+/// The cut starts at the high watermarks of the first reading. The search then selects the parts that the cut must
+/// include, and raises the end offsets, until these rules hold:
 ///
-/// 1. A committed part whose marker is inside the cut is included.
+/// 1. If the commit marker of a part is below the cut's end offset, the part is included.
 /// 2. If a part is included, every other committed part of the same producer is included too, unless that other part
-///    provably belongs to a later transaction.
+/// provably belongs to a later transaction.
 /// 3. If an included part commits group offsets, the records and transactions before these offsets are included too.
-/// 4. The cut contains all batches of an included part.
+/// 4. All batches of an included part are below the cut's end offset.
 ///
 /// Transaction markers do not identify their transaction, so rule 2 may include more parts than are necessary.
 package struct ConsistentCut {
-    /// The data of one log from which the consistent cut is computed: the log's high watermarks and transactions.
-    /// `transactions` contains the transactions that are still open at the end of the copied batches. It also contains
-    /// the transactions that ended after the first reading of the high watermarks began.
+    /// The high watermarks and the transactions of one log, which are the input for choosing consistent end offsets.
+    ///
+    /// `transactions` contains every transaction that is still open at the end of the log's copy. It also contains
+    /// every transaction that has ended since the caller began to collect the values in `highWatermarks`.
     package struct Log {
         let partition: TopicPartition
         /// The high watermarks of all logs are read several times. This array has the values for this log, oldest
@@ -47,8 +49,8 @@ package struct ConsistentCut {
         }
     }
 
-    /// The error that identifies a transaction for which the search cannot determine yet whether the consistent cut
-    /// must include it. Further readings of the high watermarks may allow a decision.
+    /// The error that is thrown if it is still unknown whether a transaction belongs in the cut (the end offsets that
+    /// split no transaction). Reading the high watermarks again may provide the missing information.
     package struct Undecided: Error, Hashable {
         package let partition: TopicPartition
         package let producerID: ProducerID
@@ -62,21 +64,22 @@ package struct ConsistentCut {
     /// The end offset (exclusive) of the cut in each log.
     package private(set) var ends: [Offset]
     private let logs: [Log]
-    /// The high watermarks of all logs are read several times. For each interval between two such readings, this array
-    /// has the producers whose transaction coordinator was not writing commit or abort markers.
+    /// One set of producers for each interval between two consecutive readings of the high watermarks. A producer is in
+    /// the set if no commit or abort marker was being written for that producer in the interval.
     private let producersWithoutPendingMarkers: [Set<ProducerID>]
     private var partsByProducer: [ProducerID: [PartIndex]] = [:]
     private var logsByPartition: [TopicPartition: Int] = [:]
     private var included: Set<PartIndex> = []
-    /// The work list of the search for consistent end offsets. Each element is a transaction in one partition that the
-    /// search has decided to include. `applyRules(to:)` must still find the batches in other partitions that have to be
-    /// included with that transaction.
+    /// The transaction parts that `applyRules(to:)` has not processed yet. A part consists of the batches that one
+    /// transaction wrote to one partition. Each listed part must lie below the end offsets, so `applyRules(to:)` must
+    /// find and include the transaction's parts in the other partitions too.
     private var pending: [PartIndex] = []
 
     /// Computes an end offset for each log, so that each transaction is either complete or absent.
     ///
-    /// - Parameter producersWithoutPendingMarkers: For each interval between two readings of the high watermarks, the
-    ///   producers for which no transaction marker was being written. There must be at least one interval.
+    /// - Parameter producersWithoutPendingMarkers: The caller reads the high watermarks at least twice, and queries the
+    ///   transaction coordinators between consecutive reads. This array has one set for each round of queries. The set
+    ///   contains the producers whose coordinator was not writing commit or abort markers for them.
     package init(of logs: [Log], producersWithoutPendingMarkers: [Set<ProducerID>])
         throws(Undecided)
     {
@@ -91,9 +94,9 @@ package struct ConsistentCut {
             }
         }
         for log in logs.indices { extend(log, to: logs[log].highWatermarks[0]) }
-        // When the high watermarks were first read, a transaction's commit marker may have been written to some of its
-        // partitions but not to all. The end offsets must not split such a transaction, so include all batches that may
-        // belong to it.
+        // So far, each log ends at the high watermark that was read first. At that time, a transaction may have had its
+        // commit marker in only some of its partitions. To avoid splitting such a transaction, extend the logs' end
+        // offsets to include all batches that may belong to the transaction.
         for producer in partsByProducer.keys.sorted() {
             for index in partsByProducer[producer] ?? [] where !isLater(index, thanMarkerIn: 0) {
                 try require(index)
@@ -127,10 +130,12 @@ package struct ConsistentCut {
     private mutating func applyRules(to index: PartIndex) throws(Undecided) {
         let part = self[index]
         let reading = logs[index.log].firstReading(above: part.markerOffset)
-        // The high watermarks of all logs are read several times. `reading` is the index of the first reading in which
-        // this transaction's commit marker is below the high watermark. In other logs, the high watermarks of that
-        // reading may not cover all batches of the transaction yet. Only the next reading is certain to cover all
-        // batches, so throw if there is no next reading.
+        // The backup reads the high watermarks of all logs in several rounds. `reading` is the index of the first round
+        // in which this log's high watermark was above the transaction's commit marker.
+        //
+        // In that round, the high watermarks of the other logs may still have been below some batches of the
+        // transaction. Only the following round is certain to include all these batches. Throw if there is no following
+        // round.
         guard reading < producersWithoutPendingMarkers.count else { throw undecided(index) }
         extend(index.log, to: part.offsets.upperBound)
         for other in partsByProducer[part.producerID] ?? [] where !included.contains(other) {
@@ -147,32 +152,35 @@ package struct ConsistentCut {
         }
     }
 
-    /// Returns true if the batches at `index` are certain to belong to a later transaction than another marker of the
-    /// same producer. The high watermarks of all logs are read several times, and `reading` is the index of a reading
-    /// in which that other marker was already below the high watermark.
+    /// Compares two transactions of the same producer. Returns true if the batches at `index` are certain to belong to
+    /// a later transaction than the one that the caller is examining.
+    ///
+    /// - Parameter reading: The backup reads the high watermarks of all logs in several rounds. This is the index of a
+    ///   round in which a marker of the caller's transaction was already below the high watermark.
     private func isLater(_ index: PartIndex, thanMarkerIn reading: Int) -> Bool {
         let (log, part) = (logs[index.log], self[index])
-        // The high watermarks of all logs are read several times, and reading number `reading` has seen a marker of the
-        // earlier transaction. A coordinator writes markers only after all batches of the transaction are below the
-        // high watermarks, so reading number `reading + 1` covers all these batches. A batch that first appears in an
-        // even later reading must belong to a later transaction.
+        // The high watermarks in round `reading` already covered a marker of one of this producer's transactions. A
+        // coordinator writes markers only after all batches of the transaction are below the high watermarks, so round
+        // `reading + 1` covers that whole transaction. A batch that first appears after that round must therefore
+        // belong to a later transaction.
         if log.firstReading(above: part.offsets.lowerBound) > reading + 1 { return true }
-        // The earlier transaction had started to write its markers when the high watermarks were read at index
-        // `reading`. Find the first later interval in which the coordinator was writing no markers for this producer.
-        // By then, all markers of the earlier transaction were written, so the next high watermarks cover these
-        // markers. If these high watermarks do not cover the marker of `part`, then `part` belongs to a later
-        // transaction.
+        // The coordinator had started to write the markers of the caller's transaction by round `reading`. Find the
+        // first time after that round at which the coordinator was writing no markers for this producer. The caller's
+        // transaction had all its markers by then, so the next round of high watermarks covers these markers. If that
+        // round does not cover the marker of `part`, then `part` belongs to a later transaction.
         let next = (reading..<producersWithoutPendingMarkers.count).first {
             producersWithoutPendingMarkers[$0].contains(part.producerID)
         }
         return next.map { log.firstReading(above: part.markerOffset) > $0 + 1 } ?? false
     }
 
-    /// Raises the end offset of an input partition of a transactional application, so that the result includes the
-    /// records that the application has consumed. `offset` is the offset that the application has committed.
+    /// Raises the end offset of a partition that a transactional application consumes, so that the result includes the
+    /// consumed records.
     ///
-    /// The high watermarks are read several times. The application cannot have consumed beyond the high watermark at
-    /// the index `reading`, so that high watermark limits the new end offset.
+    /// - Parameter offset: The consumer offset that the application has committed.
+    /// - Parameter reading: An index into the partition's `highWatermarks`, which were read at successive times. The
+    ///   selected high watermark limits the new end offset, because the application cannot have consumed beyond that
+    ///   high watermark.
     private mutating func includeInput(of log: Int, before offset: Offset, visibleIn reading: Int) {
         let end = min(offset, logs[log].highWatermarks[reading])
         extend(log, to: end)
@@ -193,9 +201,9 @@ package struct ConsistentCut {
         }
     }
 
-    /// Includes the transactional batches at `index` in the result if their transaction was committed. The caller
-    /// passes batches that may belong to a transaction that is already included in another partition. Throws if the
-    /// batches have no commit or abort marker yet.
+    /// Makes the end offsets include the transactional batches at `index`, if these batches were committed. Call this
+    /// method for batches whose transaction may already be included in another partition, so that the end offsets do
+    /// not split that transaction. Throws if the batches have no commit or abort marker yet.
     private mutating func require(_ index: PartIndex) throws(Undecided) {
         guard self[index].markerOffset != nil else { throw undecided(index) }
         includeIfCommitted(index)

@@ -1,8 +1,11 @@
 package import Model
 
-/// The input of one attempt to find a `ConsistentCut`: consecutive readings of all high watermarks, and the producers
-/// for which no transaction marker was being written between these readings. The backup and the mirror both use this
-/// type.
+/// The input of one attempt to find a `ConsistentCut`, which is a set of end offsets that splits no transaction. The
+/// backup and the mirror both use this type.
+///
+/// An attempt reads the high watermarks of all partitions several times. This type stores each reading. For each
+/// interval between two readings, it also stores the producers whose transaction coordinator was not writing commit or
+/// abort markers.
 package struct HighWatermarkReadings {
     /// The number of times that the high watermarks are read before each search for a `ConsistentCut`.
     package static let readingsPerSearch = 3
@@ -11,16 +14,17 @@ package struct HighWatermarkReadings {
 
     /// The high watermarks that have been read for each partition, oldest first.
     private var highWatermarks: [TopicPartition: [Offset]] = [:]
-    /// The high watermarks of all logs are read several times. For each interval between two such readings, this array
-    /// has the producers whose transaction coordinator was not writing commit or abort markers.
+    /// One set of producers for each interval between two consecutive readings of the high watermarks. A producer is in
+    /// the set if no commit or abort marker was being written for that producer in the interval.
     private var producersWithoutPendingMarkers: [Set<ProducerID>] = []
 
     package init() {}
 
-    /// Records the next high watermark of a partition. Returns false, and records nothing, if the high watermark is
-    /// missing or has decreased. The caller must then abandon the search for a `ConsistentCut`.
+    /// Adds a newly read high watermark to the readings of `partition`. Returns false, and adds nothing, if the high
+    /// watermark is nil or has decreased. The caller must then abandon the search for a `ConsistentCut`.
     ///
-    /// - Parameter copiedEnd: The end offset of the partition's copy before the high watermarks were first read.
+    /// - Parameter copiedEnd: The offset up to which the backup or mirror had copied the partition before the first
+    ///   reading. A first reading below this offset counts as a decrease.
     package mutating func record(
         _ highWatermark: Offset?, of partition: TopicPartition, copiedEnd: Offset?
     ) -> Bool {
@@ -31,8 +35,8 @@ package struct HighWatermarkReadings {
         return true
     }
 
-    /// Records the producers for which no transaction marker was being written between the last reading of the high
-    /// watermarks and the next reading.
+    /// Records the producers that had no transaction marker in flight. The caller must determine these producers after
+    /// it has read the high watermarks, and before it reads them again.
     package mutating func record(producersWithoutPendingMarkers producers: Set<ProducerID>) {
         producersWithoutPendingMarkers.append(producers)
     }
@@ -41,8 +45,9 @@ package struct HighWatermarkReadings {
         highWatermarks[partition]?.last
     }
 
-    /// Computes an end offset for each log, so that each transaction is either complete or absent. Each log must have
-    /// been copied up to its last recorded high watermark.
+    /// Computes an end offset for each log, so that no transaction is split: either all records of a transaction are
+    /// below the end offsets, or the transaction is left out. Each log must have been copied up to its last recorded
+    /// high watermark.
     package func cut(through logs: [(partition: TopicPartition, transactions: [TransactionPart])])
         throws(ConsistentCut.Undecided) -> ConsistentCut
     {

@@ -48,8 +48,8 @@ struct BatchFingerprint: Hashable, Sendable {
 
 /// The part of a log that belongs to a restore point.
 package struct LogCut: Hashable, Sendable {
-    /// A transaction marker that the restore appends, because the transaction is open at the restore point's end
-    /// offset.
+    /// A commit or abort marker that the restore appends to the log. The restore appends one marker for each
+    /// transaction that is still open at the end of the restored offsets.
     package struct Marker: Hashable, Sendable {
         package let producerID: ProducerID
         package let producerEpoch: Int16

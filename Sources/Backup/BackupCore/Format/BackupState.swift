@@ -1,10 +1,11 @@
 package import Bytes
 package import Model
 
-/// The state of a backup chain after one of its objects. Each object stores the changes since the previous object, and
-/// a checkpoint object stores the whole state.
+/// The state of a backup as of one object in its chain. A chain is a sequence of stored objects: a full copy of the
+/// cluster, followed by increments. Each object stores the changes to this state since the previous object, and a
+/// checkpoint object stores the whole state.
 ///
-/// After an object that has a restore point, the state describes the cluster at that point.
+/// If the object contains a restore point, this state describes the cluster at that restore point.
 package struct BackupState: Equatable, Sendable {
     package internal(set) var logs: [LogID: ArchivedLog] = [:]
     package internal(set) var cuts: [LogID: LogCut] = [:]
@@ -39,15 +40,17 @@ package struct BackupState: Equatable, Sendable {
     /// The size in bytes of all copied batches of each log. The size is stored apart from `retentionSummaries`, because
     /// it changes far more often.
     var copiedBytes: [LogID: Int64] = [:]
-    /// For each log, the first offset of the contiguous offset range that ends with the last backed-up batch.
+    /// For each log, the offset from which the backup has copied the log without interruption, up to the last backed-up
+    /// batch.
     var copyStarts: [LogID: Offset] = [:]
-    /// The offsets of each log that the backup has skipped, because the leader could not serve them. The backup stores
-    /// empty batches and abort markers in place of these offsets.
+    /// For each log, the offset ranges that the backup has skipped because the leader could not serve them. The backup
+    /// fills these ranges with empty batches and abort markers, so that the stored offsets stay contiguous.
     var gaps: [LogID: [Range<Offset>]] = [:]
-    /// For each log, the earlier backup copies of the same partition that still have to be compared with the log, to
-    /// detect records that the source cluster has lost.
+    /// For each log, the earlier backups of the same partition that have not been compared with the new backup yet. The
+    /// comparison detects records that the source cluster has lost.
     var earlierCopies: [LogID: [EarlierCopy]] = [:]
-    /// The most recently written keys of each compacted log, with which the backup detects lost records.
+    /// A sample of the most recently written record keys of each compacted log. If the backup copies the partition
+    /// again and a sampled key is missing, the source cluster may have lost records.
     var keySamples: [LogID: KeySample] = [:]
 
     package init() {}

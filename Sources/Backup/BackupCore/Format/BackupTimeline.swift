@@ -1,11 +1,14 @@
 internal import Bytes
 package import Model
 
-/// The events that preceded a restore point: changes of topics, outages of the backup and corrections of its clock.
+/// The events that happened before a restore point: topic changes, backup outages and corrections of the backup's
+/// clock.
 ///
-/// The timeline is part of the `BackupState`, so a reader learns about earlier losses without reading earlier points.
-/// The timeline also has the events of the older backup chains that still existed when this chain got its first restore
-/// point.
+/// The timeline is part of the `BackupState`. A reader can therefore learn about earlier data losses without reading
+/// the earlier restore points.
+///
+/// A backup chain is a full backup with its increments. The timeline of a new chain also includes the events of the
+/// older chains that still existed at the new chain's first restore point.
 package struct BackupTimeline: Equatable, Sendable {
     /// An event between two consecutive restore points.
     package struct Event: Equatable, Sendable {
@@ -16,7 +19,7 @@ package struct BackupTimeline: Equatable, Sendable {
             case removed
             /// Another topic with the same name has replaced the topic.
             case recreated
-            /// Partitions were truncated or returned to an earlier state.
+            /// Partitions of the topic were truncated, or were rolled back to an earlier state.
             case rewound
             /// Records were deleted before the topic's retention had expired, either by DeleteRecords or because
             /// someone lowered the retention settings.
@@ -31,17 +34,20 @@ package struct BackupTimeline: Equatable, Sendable {
         }
 
         package let kind: Kind
-        /// The number of the backup chain that has the last restore point before the event.
+        /// The number of the backup chain (a full backup and its increments) that contains the last restore point
+        /// before the event.
         var chain: Int64
-        /// The times of the restore points before and after the event. If the event is an outage of the backup or a
-        /// correction of its clock, both values are wall-clock readings instead.
+        /// `before` and `after` are the times of the two restore points between which this timeline event happened. For
+        /// an outage of the backup or a correction of its clock, they are the wall-clock times before and after the
+        /// event.
         package internal(set) var before: Timestamp
         package internal(set) var after: Timestamp
         /// The affected topic, or an empty name if the event does not belong to one topic.
         package internal(set) var topic: Identifier = ""
         var topicID = TopicID.zero
-        /// The number of offsets that the affected partitions had before the event. For an event that only advances log
-        /// start offsets, such as DeleteRecords, the value is instead the number of removed offsets.
+        /// The total size of the affected partitions before the event, measured in offsets (end offset minus start
+        /// offset). If the event only advances log start offsets, as DeleteRecords does, the value is instead the
+        /// number of removed offsets.
         package internal(set) var offsetCount: Int64 = 0
         /// The sum of the end offsets that the affected partitions had before the event.
         var endOffsetSum: Int64 = 0
@@ -55,7 +61,7 @@ package struct BackupTimeline: Equatable, Sendable {
     /// The maximum number of events in the timeline. Beyond this limit, the oldest events that are not data losses are
     /// dropped first, and then the oldest data losses.
     static let eventsMax = 1_000
-    /// The highest time that the format can store.
+    /// The latest time that the backup format can store. As an expiry time, this value means "never expires".
     static let never = Timestamp(1 << 48)
 
     /// The events of the timeline. The dictionary key is a number that increases with each new event. An event keeps

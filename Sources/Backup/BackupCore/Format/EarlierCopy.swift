@@ -8,10 +8,11 @@ internal import Model
 /// this description, and does not delete the chain that has the earlier copy.
 struct EarlierCopy: Equatable, Sendable {
     let chain: Int64
-    /// The time of the last restore point that contains this earlier backup of the partition.
+    /// The time of the last restore point that contains this copy of the partition.
     let time: Timestamp
     var offsets: Range<Offset>
-    /// The offsets that this backup copy of the partition lacks, because the leader could not serve them.
+    /// The offset ranges that are missing from this copy of the partition. The backup skipped these ranges because the
+    /// partition's leader could not serve them.
     let gaps: [Range<Offset>]
     let lastBatch: BatchFingerprint?
     let summary: RetentionSummary

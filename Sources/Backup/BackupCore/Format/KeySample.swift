@@ -14,30 +14,36 @@ struct KeySample: Equatable, Sendable {
     struct Entry: Equatable, Sendable {
         let keyHash: UInt64
         let offset: Offset
-        /// The producer that wrote the sampled record if the record's transaction is still open. Otherwise `.none`.
+        /// The producer ID of the sampled record while the record's transaction is open. The value is `.none` if the
+        /// record is not part of an open transaction.
         var openProducer = ProducerID.none
-        /// True if the partition's new backup has an older record with this key, below `offset`. If the sampled record
-        /// is missing from the new backup, the source cluster has then lost that record. An expired tombstone cannot be
-        /// the explanation, because compaction would have removed the older record before the tombstone.
+        /// True if the backup, while copying the partition again, has found a record with this key below `offset`.
+        ///
+        /// Such an older record shows that compaction has not deleted the key. If the record at `offset` is missing,
+        /// the cause is therefore a data loss in the source cluster, and not an expired tombstone.
         var hasOlderRecord = false
     }
 
     static let keysMax = 16
 
-    /// The most recently written keys in the partition's current backup copy, in offset order.
+    /// The keys of the newest records that the backup has copied from the partition, in offset order. The list starts
+    /// empty whenever the backup copies the partition again from the beginning.
     private(set) var newest: [Entry] = []
-    /// The keys that were sampled in earlier backup copies of the partition, and that the current copy still lacks. A
-    /// key is removed when the current copy has a record with that key at the sampled offset or at a later offset.
+    /// The record keys that the backup still expects to find while it copies the partition again from the start. These
+    /// keys were sampled when the backup copied the partition earlier. A key leaves this list once the backup has
+    /// copied a record with that key at or after the key's sampled offset.
     private(set) var expected: [Entry] = []
-    /// The time at which the backup last read the partition before it started to copy the partition again. If
-    /// `expected` has keys from several earlier backups of the partition, this value is the time for the oldest backup.
+    /// The time at which the previous backup copy of the partition last reached the end of the log. The keys in
+    /// `expected` were sampled from that copy. If they were sampled from several copies, the time refers to the oldest
+    /// copy.
     private var expectedSince = Timestamp.none
 
     init() {}
 
-    /// Creates the key sample for a partition that the backup copies again from its start. `earlier` is the key sample
-    /// of the previous copy. The new copy is expected to contain each key that has a committed value in `earlier`.
+    /// Creates a new sample of record keys when the backup starts to copy a partition again from the beginning. The
+    /// backup expects to find the committed keys of the earlier sample again in the new copy.
     ///
+    /// - Parameter earlier: The keys that were sampled from the previous copy.
     /// - Parameter readTime: The time at which the previous copy last reached the end of the log.
     init(replacing earlier: KeySample, readTime: Timestamp) {
         let committed = earlier.newest.filter { $0.openProducer == .none }
@@ -88,10 +94,11 @@ struct KeySample: Equatable, Sendable {
         return hash.value
     }
 
-    /// Returns true if the partition has returned to an earlier state in the source cluster. That is the case if the
-    /// new backup of the partition lacks a record that was sampled in an earlier backup, and neither compaction nor
-    /// retention can have removed that record. Call this method only after the new backup has reached the end of the
-    /// log.
+    /// Returns true if the source cluster's partition was rolled back to an earlier state.
+    ///
+    /// The backup detects a rollback when it copies the partition again. The new copy then lacks a sampled record of
+    /// the earlier copy, although neither compaction nor retention can have removed that record. Call this method only
+    /// after the new copy has reached the end of the log.
     func revealsRewind(logStart: Offset, tombstoneRetention: Duration, now: Timestamp) -> Bool {
         let mayHaveExpiredTombstones =
             now < expectedSince || now - expectedSince >= tombstoneRetention
@@ -100,8 +107,8 @@ struct KeySample: Equatable, Sendable {
         }
     }
 
-    /// Forgets the record keys that were sampled in earlier backups of the partition. Call this method after checking
-    /// that the partition's new backup contains these keys.
+    /// Clears `expected`, the sampled record keys that the backup looks for while it copies the partition again. Call
+    /// this method after `revealsRewind` has checked whether any of these keys is missing.
     mutating func endComparison() { (expected, expectedSince) = ([], .none) }
 }
 

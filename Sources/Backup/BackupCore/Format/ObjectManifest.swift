@@ -25,8 +25,8 @@ package struct ObjectManifest: Equatable, Sendable {
     package internal(set) var checkpointSequence: Int64 = 0
     /// The time of the backup chain's first restore point, or `.none`.
     package internal(set) var firstPointTime = Timestamp.none
-    /// The time of the newest restore point at or before this object, or `.none`. The times of the restore points
-    /// increase within a backup chain.
+    /// The time of the newest restore point in this backup object or in an earlier object, or `.none` if there is no
+    /// such restore point. Restore point times always increase within a backup chain (a full copy and its increments).
     package internal(set) var newestPointTime = Timestamp.none
     /// The sequence number of the backup object that has the newest restore point, or -1 if the backup chain has no
     /// restore point yet.
@@ -37,8 +37,8 @@ package struct ObjectManifest: Equatable, Sendable {
     /// The wall-clock time at which the newest restore point was taken. If the clock has been set back, this time can
     /// be earlier than `newestPointTime`, which never decreases.
     package internal(set) var newestClockTime = Timestamp.none
-    /// The sequence number of the backup object that has the first restore point after the clock was last set back. The
-    /// value is -1 if the clock has never been set back during this backup chain.
+    /// The sequence number of the backup object that holds the first restore point since the wall clock last jumped
+    /// backwards. The value is -1 if the clock has never jumped backwards during this backup chain.
     package internal(set) var clockSetBackSequence: Int64 = -1
     /// The encoded manifest of the previous backup object, without the sizes and checksums of its chunks. If the
     /// previous object is lost, a reader uses this copy to rebuild the `BackupState` of the later objects. The value is

@@ -43,8 +43,10 @@ package struct ObjectName: Hashable, Sendable, CustomStringConvertible {
 /// the end pointer reveals that these objects are missing (docs/design/backup.md).
 extension ObjectName {
     /// The key prefix of all end pointers. An end pointer is a small object that names a backup chain's newest restore
-    /// point. This prefix sorts before `keyPrefix`, so a tool that copies the bucket in key order copies the end
-    /// pointers first. If that tool is interrupted, the end pointers reveal the missing objects.
+    /// point.
+    ///
+    /// This prefix sorts before `keyPrefix`, so a tool that copies the bucket in key order copies the end pointers
+    /// first. An interrupted copy can then be detected, because an end pointer names an object that the copy lacks.
     package static let endPointerPrefix = "backup-end-"
 
     /// Parses the key of an end pointer, which is a small object that names a chain's newest restore point. Returns nil
@@ -61,8 +63,8 @@ extension ObjectName {
         "\(Self.endPointerPrefix)\(Self.padded(chain, Self.chainWidth))-"
     }
 
-    /// The key of a small object (an end pointer) whose existence records that this object has the newest restore point
-    /// of its backup chain.
+    /// The key of the end pointer for this backup object. An end pointer is a separate, small object in the object
+    /// store. Its key names the backup object that contains the newest restore point of a backup chain.
     package var endPointerKey: String {
         endPointerPrefixOfChain + Self.padded(sequence, Self.sequenceWidth)
     }

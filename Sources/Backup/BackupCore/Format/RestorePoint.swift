@@ -10,8 +10,8 @@ package struct RestorePoint: Sendable {
         package let log: ArchivedLog
         package let cut: LogCut
 
-        /// Returns true if `chunk` has any offset that belongs to the restore point and is not below `offset`. The
-        /// chunk must hold batches of this partition.
+        /// Returns true if a restore that starts at `offset` needs any record of `chunk`. The chunk must hold batches
+        /// of this partition.
         package func needs(_ chunk: ObjectManifest.Chunk, from offset: Offset = .zero) -> Bool {
             let start = max(offset, cut.offsets.lowerBound)
             return start < cut.offsets.upperBound
@@ -71,8 +71,8 @@ package struct RestorePoint: Sendable {
 }
 
 extension BackupState {
-    /// The partitions of each topic, in ascending order. The value is meaningful only if this `BackupState` belongs to
-    /// a backup object that completes a restore point.
+    /// The partitions of each topic, in ascending order. The value is meaningful only for the state at a restore point,
+    /// which is a point in time to which the backup can be restored.
     var partitionsByTopic: [Identifier: [RestorePoint.Partition]] {
         let partitions = logs.sorted { $0.value.partition < $1.value.partition }.compactMap {
             id, log in

@@ -46,14 +46,14 @@ struct RetentionSummary: Equatable, Sendable {
         let position: Int64
     }
 
-    /// The summary samples a few batches of the log. The offset distance between two sampled batches is about the
-    /// number of offsets in the log divided by this value. A summary therefore has fewer than 20 samples.
+    /// Determines how far apart the sampled batches are. The target distance is the number of offsets in the log
+    /// divided by this value. The actual distance can be smaller, but a summary has fewer than 20 samples.
     private static let spacingDivisor: Int64 = 8
 
     /// The sampled batches in offset order. Only the first sampled batch can be below the log start offset.
     private(set) var samples: [Sample] = []
-    /// The longest retention settings that the backup has seen for this log's topic, or nil if the backup cannot read
-    /// the topic's configs.
+    /// The highest retention time and the highest retention size that the backup has seen in the configs of this log's
+    /// topic. Nil if the backup cannot read these configs.
     private(set) var limits: RetentionLimits?
     /// True if `martlet restore --topic` has written batches of this log.
     var isRestored = false
@@ -74,8 +74,10 @@ struct RetentionSummary: Equatable, Sendable {
         }
     }
 
-    /// Drops the sampled batches that start at or below `logStart`, except the last such batch. Also raises the stored
-    /// retention limits to `current` if the topic's current settings keep more records.
+    /// Updates the summary with the log's start offset and the topic's current retention limits.
+    ///
+    /// Of the sampled batches that start at or below `logStart`, the summary keeps only the last batch. For both
+    /// `retention.ms` and `retention.bytes`, the summary keeps the highest limit that it has seen.
     mutating func update(logStart: Offset, limits current: RetentionLimits?) {
         samples.removeFirst(samples.lastIndex { $0.baseOffset <= logStart } ?? 0)
         guard var raised = current else { return }
@@ -100,8 +102,8 @@ struct RetentionSummary: Equatable, Sendable {
         guard limits.expiry(ofRecordAt: newest).rawValue > now.rawValue + tolerance else {
             return nil
         }
-        // The summary has the timestamps of only a few sampled batches. The deleted records after the last sampled
-        // batch can have timestamps as late as `now`, so compute the expiry for a timestamp of at least `now`.
+        // `samples` has the timestamps of only a few batches. The deleted records after the last sampled batch can have
+        // timestamps as late as `now`, so compute the expiry for a timestamp of at least `now`.
         return limits.expiry(ofRecordAt: max(newest, now))
     }
 }

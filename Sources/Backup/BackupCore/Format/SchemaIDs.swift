@@ -8,7 +8,8 @@ internal import TextFormats
 /// restore therefore makes the registry skip these IDs.
 package enum SchemaIDs {
     package static let topic: Identifier = "_schemas"
-    /// The number of schema IDs that a restore skips in each schema registry context.
+    /// The amount by which a restore advances the schema ID counter of each schema registry context. The restored
+    /// registry then does not reuse the IDs that the source cluster assigned after the restore point.
     static let increase: Int64 = 100_000
     /// The highest schema ID that the backup tracks, and the highest value to which a restore advances the schema
     /// registry's ID counter. The backup ignores higher IDs in the registry's topic.

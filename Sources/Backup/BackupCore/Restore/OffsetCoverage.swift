@@ -18,9 +18,11 @@ package struct OffsetCoverage: Sendable {
 
     package init() {}
 
-    /// Returns the sequence number of the last checkpoint before the object `sequence`. A checkpoint is an object that
-    /// stores the whole `BackupState`. A check must start there to verify that the object `sequence` continues the
-    /// offsets of the previous object.
+    /// Returns the sequence number of the last checkpoint before the backup object with the number `sequence`. A
+    /// checkpoint is a backup object that stores the whole `BackupState`.
+    ///
+    /// To verify that no offsets are missing between the given object and its predecessor, the caller must check the
+    /// objects from this checkpoint on.
     package static func checkpoint(before sequence: Int64) -> Int64 {
         max(0, sequence - 1) / BackupSession.checkpointInterval * BackupSession.checkpointInterval
     }

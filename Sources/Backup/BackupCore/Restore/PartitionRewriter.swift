@@ -10,7 +10,8 @@ package import Records
 /// All batches belong to one idempotent producer, and the sequence number of a batch is its offset in the new log. The
 /// leader therefore writes a resent batch only once, even if the restore was interrupted and resumed in between.
 package struct PartitionRewriter: Sendable {
-    /// A batch, and the offset that the leader must assign to it.
+    /// A record batch that the restore produces to the cluster, and the base offset that the partition leader is
+    /// expected to assign to the batch.
     package struct Batch: Sendable {
         package let baseOffset: Offset
         package let bytes: SharedBytes
@@ -19,7 +20,8 @@ package struct PartitionRewriter: Sendable {
     /// The highest offset that a record can have if the restore keeps the original offsets. The restore fills the
     /// offsets before the first record with empty batches, and this limit bounds the number of these batches.
     package static let keptOffsetMax = Offset(1 << 42)
-    /// The uncompressed size in bytes at which a new batch starts.
+    /// The target size of a batch in bytes, before compression. Once a batch has reached this size, the next record
+    /// starts a new batch.
     private static let batchBytesTarget = 512 << 10
     /// The maximum number of offsets that one batch covers. Sequence numbers wrap around at 2^31. With larger batches,
     /// a batch could get the same sequence numbers as one of the previous five batches, and the leader would discard

@@ -52,10 +52,10 @@ package struct RestorePlan: Sendable {
     ///
     /// - Parameters:
     ///   - brokers: The brokers of the new cluster, at least one.
-    ///   - replicationFactor: The replication factor of all topics, or nil to keep each topic's own factor. It is
-    ///     limited to the number of brokers.
-    ///   - attachedEpochs: The result of `firstEpoch` for each topic that keeps using its remote segments in the source
-    ///     cluster's bucket (docs/design/backup.md).
+    ///   - replicationFactor: The replication factor of all topics, or nil to keep each topic's own factor. In both
+    ///     cases, the factor is limited to the number of brokers.
+    ///   - attachedEpochs: The first leader epoch of each attached topic, as `firstEpoch` computes it. An attached
+    ///     topic keeps using its remote segments in the source cluster's bucket (docs/design/backup.md).
     package init(
         _ point: RestorePoint, brokers: Set<BrokerID>, replicationFactor: Int? = nil,
         attachedEpochs: [Identifier: LeaderEpoch] = [:]
@@ -87,12 +87,14 @@ package struct RestorePlan: Sendable {
         try addOffsetsTopic(replicationFactor: replicationFactor ?? Self.offsetsReplicationFactor)
     }
 
-    /// Returns the first leader epoch that the restored cluster uses for a topic that keeps using its remote segments
-    /// in the source cluster's bucket. Returns nil if the epoch would be too close to the largest possible epoch.
+    /// Returns the restored cluster's first leader epoch for an attached topic, which is a topic that keeps using its
+    /// remote segments in the source cluster's bucket. Returns nil if the epoch would be too close to the largest
+    /// possible epoch.
     ///
     /// The result exceeds the epochs of all remote segments in the bucket, including the segments of a cluster that was
-    /// restored earlier. The result is rounded to a large step, so further leader elections in the source cluster do
-    /// not change it. All nodes therefore compute the same epoch.
+    /// restored earlier. The result is the restore point's highest epoch plus a multiple of the large constant
+    /// `attachedEpochStep`. Further leader elections in the source cluster therefore do not change the result, and all
+    /// nodes compute the same epoch.
     package static func firstEpoch(
         ofAttached partitions: [RestorePoint.Partition], lastStoredEpoch: LeaderEpoch
     ) -> LeaderEpoch? {
@@ -156,9 +158,11 @@ package struct RestorePlan: Sendable {
 
     // MARK: Generated batches
 
-    /// Returns the batches that the restore appends to a partition, starting at `offset`. For a partition from the
-    /// backup, these batches are the markers that end the open transactions, and the records that reserve schema IDs
-    /// (see `SchemaIDs`). For a partition of `__consumer_offsets`, these batches contain the committed offsets.
+    /// Returns the batches that the restore generates and appends to a partition at `offset`.
+    ///
+    /// - A partition from the backup gets the markers that end its open transactions.
+    /// - The schema registry's partition also gets records that prevent the reuse of schema IDs (see `SchemaIDs`).
+    /// - A partition of `__consumer_offsets` gets the committed offsets of the groups.
     package func closingBatches(
         of partition: Partition, at offset: Offset
     ) throws(BackupError) -> [SharedBytes] {

@@ -11,15 +11,16 @@ package struct ObjectDamage: Sendable {
     /// The topics that had record batches in the unreadable part of the backup object, in ascending order. The value is
     /// nil if these topics are unknown.
     package let topics: [Identifier]?
-    /// For each log in `logs`, the offset up to which the backup had copied the log when it wrote the damaged backup
-    /// object. A log has no entry if that offset is unknown.
+    /// For each log in `logs`, the offset up to which the backup had copied the log when it wrote `object`. A log has
+    /// no entry if that offset is unknown.
     fileprivate let progress: [LogID: LogProgress]
 
     /// Creates the description of a backup object that cannot be read.
     ///
     /// - Parameters:
-    ///   - chunks: The chunks that cannot be read, or nil if the object's manifest is unknown.
-    ///   - state: The state after the object, or nil if that state is unknown.
+    ///   - chunks: The object's chunks of record batches that cannot be read, or nil if the object's manifest is
+    ///     unknown.
+    ///   - state: The state of the backup just after it wrote the object, or nil if that state is unknown.
     package init(
         _ object: ObjectName, _ error: BackupError, chunks: [ObjectManifest.Chunk]? = nil,
         state: BackupState? = nil
@@ -40,7 +41,7 @@ package struct LostRange: Sendable {
     package let log: LogID
     package let partition: TopicPartition
     package let offsets: Range<Offset>
-    /// The first damaged backup object that may have had these offsets.
+    /// The first damaged backup object that may have contained records of the lost range.
     package let damage: ObjectDamage
 
     /// A message for the user that names the backup object, the partition and the offsets.
@@ -48,12 +49,12 @@ package struct LostRange: Sendable {
         "\(damage.error) \(offsets.label(in: partition)) cannot be restored."
     }
 
-    /// Returns the record batches that take the place of the lost offsets in a restored log.
+    /// Returns the record batches that fill this range of offsets in a restored log, in place of the records that
+    /// cannot be restored.
     ///
-    /// - Parameter open: The transactions that are open at the start of the lost range. The result has an abort marker
-    ///   for each of these transactions, and each marker occupies one offset of the range. If the range has too few
-    ///   offsets for all markers, the result does not abort the transactions that are known to continue after the
-    ///   range.
+    /// - Parameter open: The transactions that are open at the start of the range. The result has an abort marker for
+    ///   each of these transactions, and each marker occupies one offset. If the markers do not all fit into the range,
+    ///   the result omits the markers of the transactions that are known to continue after the range.
     package func replacementBatches(
         aborting open: [(producerID: ProducerID, epoch: Int16)], leaderEpoch: LeaderEpoch
     ) throws(BackupError) -> [SharedBytes] {
@@ -84,8 +85,9 @@ package struct RestoreSelection: Sendable {
         let partition: RestorePoint.Partition
         /// The first offset that is neither restored nor known to be lost.
         var next: Offset
-        /// The number of damaged backup objects that precede the last readable batches of this log. If offsets are
-        /// missing after these batches, the search for the responsible object skips this many entries of `damages`.
+        /// The index in `damages` at which to start searching for the damaged backup object that explains missing
+        /// offsets of this log. The objects at lower indexes cannot be the cause, because they precede the batches of
+        /// this log that were read last.
         var damageCount = 0
 
         var end: Offset { partition.cut.offsets.upperBound }
@@ -116,17 +118,19 @@ package struct RestoreSelection: Sendable {
 
     package mutating func receive(_ damage: ObjectDamage) { damages.append(damage) }
 
-    /// Receives the readable chunks of record batches in the next backup object. Returns the offset ranges that should
-    /// have preceded these chunks, but are lost because backup objects are damaged.
+    /// Records that the restore has read `chunks` from the next backup object. A chunk is a run of consecutive record
+    /// batches of one log. Returns the offset ranges that are missing before these chunks because backup objects are
+    /// damaged.
     ///
-    /// - Parameter isLast: Whether the object completes the restore point. The result then includes the offsets that
-    ///   are missing at the ends of the logs.
+    /// - Parameter isLast: True if `object` is the last backup object of the restore point. The result then also
+    ///   includes the offsets that are missing at the ends of the logs.
     package mutating func receive(
         _ chunks: [ObjectManifest.Chunk], of object: ObjectName, isLast: Bool
     ) throws(BackupError) -> [LostRange] {
         var lost: [LostRange] = []
-        // Count only the damaged objects before the current backup object. The current object can have a corrupt chunk
-        // after its readable chunks, so it must remain a possible cause of offsets that are found missing later.
+        // If offsets of a log turn out to be missing later, the first `earlierCount` entries of `damages` are ruled out
+        // as the cause. Do not rule out the current backup object, because it can have a corrupt chunk after its
+        // readable chunks.
         let earlierCount = damages.count - (damages.last?.object == object ? 1 : 0)
         for chunk in chunks where needs(chunk) {
             guard let log = logs[chunk.log] else { continue }

@@ -22,13 +22,13 @@ package struct RestoreVerdict: Sendable {
     package struct Gap: Sendable {
         package let partition: TopicPartition
         package let offsets: Range<Offset>
-        /// The time of an earlier restore point that contains some of the skipped offsets, or nil if the backup never
-        /// had any of these offsets.
+        /// The time of an earlier restore point that contains some of the records at `offsets`. The value is nil if the
+        /// backup never had any of these records.
         package let earlierTime: Timestamp?
     }
 
-    /// The topics that the restore creates, sorted by name. The offset counts exclude the offsets that are missing from
-    /// the backup.
+    /// The topics that the restore creates, sorted by name. Each topic's `offsetCount` excludes the offsets that are
+    /// missing from the backup.
     package var topics: [Topic] {
         var missing: [Identifier: Int64] = [:]
         let ranges =
@@ -44,8 +44,8 @@ package struct RestoreVerdict: Sendable {
         }
     }
 
-    /// The topics, with offset counts from which the skipped offsets (`gaps`) and the lost offsets (`lostRanges`) have
-    /// not been subtracted yet.
+    /// The topics that the restore creates. Here, each `offsetCount` still includes the offsets that are missing from
+    /// the backup (`gaps` and `lostRanges`).
     private let wholeTopics: [Topic]
     /// The offset ranges that the backup has skipped because the source cluster could not serve them, in ascending
     /// order.
@@ -53,8 +53,8 @@ package struct RestoreVerdict: Sendable {
     /// The events in which the source cluster lost records before the restore point, oldest first. The operator must
     /// accept each loss with `--accept-loss` before a restore.
     package let losses: [BackupTimeline.Event]
-    /// The timeline events in which regular retention has removed more than half of a topic's offsets. Unlike data
-    /// losses, these events do not stop a restore.
+    /// The events in the `BackupTimeline` that report that normal retention removed more than half of a topic's
+    /// offsets. Unlike data losses, these events do not stop a restore.
     package let largeRetentionDeletions: [BackupTimeline.Event]
     /// The partitions that the backup could not read for this restore point, in ascending order.
     package let unreadPartitions: [(partition: TopicPartition, unread: UnreadPartition)]

@@ -8,7 +8,7 @@ package struct LocatedPoint: Sendable {
     package let point: RestorePoint
     package let chain: ChainListing
 
-    /// The sequence numbers of the backup objects from which the restore point is restored.
+    /// The sequence numbers of the backup objects that are needed to restore the data to this restore point.
     package var sequences: Range<Int64> { 0..<point.manifest.name.sequence + 1 }
 
     /// Returns the total size in bytes of the backup objects with the given sequence numbers.
@@ -228,9 +228,9 @@ extension BackupLocation {
     /// this number of unreadable objects, it switches to a binary search.
     private static let linearStepsMax = 16
 
-    /// Finds the time of the newest restore point that precedes both the object `name` and the first missing object of
-    /// its backup chain. That restore point may be in an earlier chain. The time is `.none` if there is no such restore
-    /// point.
+    /// Finds the time of the newest restore point before the backup object `name`. The search ignores the restore
+    /// points that follow a missing object in their backup chain. If the chain of `name` has no suitable restore point,
+    /// the search continues in earlier chains. `then` receives `.none` if no restore point is found.
     func nearestPoint(before name: ObjectName, then: @escaping Completion<Timestamp>) {
         func examine(_ chains: ArraySlice<ChainListing>) {
             guard let chain = chains.last else { return then(.success(.none)) }
@@ -259,19 +259,20 @@ extension BackupLocation {
         nearestPoint(before: name) { then($0.value.map(error.naming(nearestPoint:)) ?? error) }
     }
 
-    /// Passes to `then` the error that stops a restore at offsets that are lost because of a damaged backup object. The
-    /// message suggests `--accept-loss`, and names the nearest intact restore point.
+    /// Builds the error for a restore that cannot read the offsets in `lost` because a backup object is damaged, and
+    /// passes the error to `then`. The message suggests `--accept-loss`, and names the nearest intact restore point.
     package func explain(_ lost: LostRange, then: @escaping (BackupError) -> Void) {
         let advice = "To restore everything else, pass --accept-loss '\(lost.partition.topic)'."
         let error = BackupError("\(lost.sentence) \(advice)", kind: .damagedObject)
         explain(error, at: lost.damage.object, then: then)
     }
 
-    /// Finds the newest restore point that is not after `time`, with a binary search over the backup objects in
-    /// `range`. Fails if the object after the last match is damaged, because that object may hold the requested restore
-    /// point.
+    /// Finds the newest restore point at or before `time`, with a binary search over the backup objects in `range`. The
+    /// search fails if the object that follows the found object is damaged, because the damaged object may hold the
+    /// requested restore point.
     ///
-    /// - Parameter key: The manifest field that is compared with `time`. The field must increase within `range`.
+    /// - Parameter key: The field of each object's manifest that is compared with `time`. The field must increase
+    ///   within `range`.
     private func search(
         _ chain: ChainListing, for time: Timestamp,
         by key: KeyPath<ObjectManifest, Timestamp> = \.newestPointTime,

@@ -6,9 +6,10 @@ package import Ports
 /// The objects of one backup chain, according to a listing of the store.
 package struct ChainListing: Sendable {
     package let number: Int64
-    /// The sequence numbers of the backup chain's objects, in ascending order. The list also includes the object that
-    /// the chain's end pointer (a small `backup-end-*` object) names as the newest restore point, even if that object
-    /// no longer exists. Every reader then tries to load the object, and reports it as missing.
+    /// The sequence numbers of the backup chain's objects, in ascending order.
+    ///
+    /// A small `backup-end-*` object names the object that holds the chain's newest restore point. The list includes
+    /// the named object even if it no longer exists, so that every reader tries to load it and reports it as missing.
     package fileprivate(set) var sequences: [Int64] = []
     /// The size in bytes of each backup object that exists, by sequence number.
     package fileprivate(set) var sizes: [Int64: Int64] = [:]
@@ -47,7 +48,7 @@ package struct LoadedObject: Sendable {
     /// The errors of the requested chunks that are corrupt, by index. `chunks` omits the corrupt chunks.
     fileprivate(set) var corruptChunks: [Int: BackupError] = [:]
 
-    /// The error of the first corrupt chunk.
+    /// The error of the corrupt chunk with the lowest index, or nil if none of the requested chunks is corrupt.
     var damage: BackupError? { corruptChunks.min { $0.key < $1.key }?.value }
 }
 
@@ -69,8 +70,8 @@ package struct BackupLocation: Sendable {
     let store: any ObjectStorage
     let codec: ObjectCodec
     package let loop: any EventLoop
-    /// The time from a request's first attempt after which the request is no longer retried, or nil if only the number
-    /// of attempts is limited.
+    /// How long a failing request is retried, measured from its first attempt. If the value is nil, only the number of
+    /// attempts is limited.
     var retryTimeout: Duration?
 
     package init(_ store: any ObjectStorage, codec: ObjectCodec, loop: any EventLoop) {

@@ -16,8 +16,8 @@ package struct ScannedObject: Sendable {
     }
 
     package let manifest: ObjectManifest
-    /// The requested chunks of record batches, and the offset ranges that are lost because of damaged backup objects.
-    /// The elements that belong to the same log are in offset order.
+    /// The parts that the scan has found. Each part is either a requested chunk of record batches, or an offset range
+    /// that is lost because a backup object is damaged. The parts of each log are in offset order.
     package let parts: [Part]
     /// The size of the backup object in bytes.
     package let size: Int64
@@ -37,8 +37,8 @@ package final class ObjectScan {
 
     /// Whether the scan also checks the record batches of the chunks that it reads.
     var checksBatches = false
-    /// The chain ID that all backup objects must have. The default is the chain ID of the restore point, or the chain
-    /// ID of the first readable object if the scan does not serve a restore.
+    /// The chain ID that all backup objects must have. In a scan for a restore, the default is the chain ID of the
+    /// restore point. In any other scan, the default is the chain ID of the first readable object.
     var chainID: UUID?
     /// A predicate that receives a range of offsets that is lost because of a damaged backup object. The predicate
     /// returns true if the scan may continue without these offsets.
@@ -66,7 +66,8 @@ package final class ObjectScan {
     ///
     /// - Parameters:
     ///   - sequences: The sequence numbers of the objects to read. The last of these objects must exist.
-    ///   - selection: The offsets that a restore needs. The last object must complete the restore point.
+    ///   - selection: The offsets to restore, or nil if the scan is not for a restore. If this value is set,
+    ///     `sequences` must end with the last object of the restore point.
     package init(
         _ sequences: Range<Int64>, of chain: ChainListing, in location: BackupLocation,
         selection: RestoreSelection? = nil,
@@ -80,8 +81,8 @@ package final class ObjectScan {
         unrequested = remaining
     }
 
-    /// Returns the next readable backup object, or nil after the last object. The error for a damaged object names the
-    /// newest restore point before that object.
+    /// Passes the next readable object of the backup to `then`, or nil after the last object. If the scan fails because
+    /// an object is damaged, the error message includes the time of the newest restore point that precedes the damage.
     package func next(then: @escaping BackupLocation.Completion<ScannedObject?>) {
         guard remaining.isEmpty else {
             waiter = then
@@ -153,8 +154,11 @@ package final class ObjectScan {
 
     // MARK: Damage
 
-    /// Records damage for the backup objects before `sequence` that the object store's listing lacks. The last missing
-    /// object gets a separate entry in `unreadable`, because the following object holds a copy of its manifest.
+    /// Adds the missing backup objects before `sequence` to `unreadable`. An object is missing if the object store does
+    /// not list it.
+    ///
+    /// The last missing object gets its own entry, because its manifest is still available: each backup object holds a
+    /// copy of the previous object's manifest.
     private func noteMissingObjects(before sequence: Int64) {
         defer { expectedSequence = sequence + 1 }
         guard expectedSequence < sequence else { return }

@@ -44,8 +44,8 @@ package final class NodeRestore {
     /// For each log, the first offset that was lost because of a damaged backup object. If the restore is run again, it
     /// resumes at this offset, because someone may have repaired the object in the meantime.
     private var firstLostOffsets: [LogID: Offset] = [:]
-    /// The time of the newest restore point up to which the restore has written batches to the logs so far. If the disk
-    /// fills up, the error message suggests this earlier restore point.
+    /// The time of the newest restore point whose data has been written to disk so far. If the disk fills up, the error
+    /// message suggests restoring that point instead of the requested point.
     private var writtenPointTime = Timestamp.none
 
     /// Checks the log directories and reads the progress of an earlier restore. The initializer does not write to disk.
@@ -80,9 +80,9 @@ package final class NodeRestore {
             if let log = stored.logs[name], log.id == partition.source?.id {
                 progress.logs[name] = log
             } else if let id = partition.source?.id, id < stored.nextLogID {
-                // The saved progress comes from an earlier run of the restore. This log already existed in the restore
-                // point of that run, but the run did not write the log to this node. Any backup object may have batches
-                // of this log, so start at the first object.
+                // An earlier run of the restore saved its progress. The backup already contained this partition's log
+                // at that time, but the earlier run did not restore the log to this node. Any backup object may contain
+                // batches of the log, so start again at the first object.
                 progress.nextSequence = 0
             }
         }

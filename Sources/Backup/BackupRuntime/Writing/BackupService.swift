@@ -10,8 +10,9 @@ internal import Ports
 /// and a new chain starts. The current chain continues until the new chain has its first restore point, so there is no
 /// period without restore points. A new chain also starts if an object of the current chain is damaged.
 package final class BackupService {
-    /// The longest delay before a new backup chain replaces a damaged chain. Each new chain copies the whole cluster,
-    /// so the delay limits the load on the cluster if the object store damages every chain.
+    /// The upper limit of the exponential backoff with which the service replaces damaged backup chains. Each new chain
+    /// copies the whole cluster. Without the backoff, an object store that damages every chain would cause a constant
+    /// load on the cluster.
     private static let chainReplacementDelayMax = Duration.hours(1)
 
     private let context: ChainWriter.Context
@@ -120,9 +121,11 @@ package final class BackupService {
         }
     }
 
-    /// Handles a damaged backup chain whose latest state could not be loaded. The method loads the newest intact
-    /// restore point of `chain`, and then examines the older `chains`. The chain that replaces the damaged chain
-    /// inherits the `BackupTimeline` of that restore point, so that the recorded data losses are still reported.
+    /// Handles a damaged backup chain (a full backup and its increments) whose latest state could not be loaded. This
+    /// method loads the newest intact restore point of `chain`, and then continues with the older chains in `chains`.
+    ///
+    /// The backup will replace the damaged chain with a new chain. The new chain inherits the `BackupTimeline` of the
+    /// loaded restore point, so that the data losses in that timeline are still reported.
     private func resume(
         _ chains: ArraySlice<ChainListing>, _ found: Resumption,
         afterLastPointOf chain: ChainListing

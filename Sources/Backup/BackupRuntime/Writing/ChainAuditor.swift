@@ -10,14 +10,14 @@ final class ChainAuditor {
     enum Finding {
         /// All backup objects up to and including the object with this manifest are intact.
         case verified(ObjectManifest)
-        /// A backup object is missing or corrupt. The auditor has stopped.
+        /// A backup object is missing or corrupt. The verification of the backup stops after this finding.
         case damaged(ObjectName, BackupError)
         /// A request to the object store has failed. The auditor repeats the request in its next periodic run.
         case failed(BackupError)
     }
 
-    /// The sequence number of the next backup object to verify, and the state of the verification of the preceding
-    /// objects.
+    /// The progress of the verification: the sequence number of the next backup object to verify, and the information
+    /// collected from the objects that are already verified.
     private final class Cursor {
         var next: Int64
         var coverage = OffsetCoverage()
@@ -26,9 +26,9 @@ final class ChainAuditor {
         init(at sequence: Int64) { next = sequence }
     }
 
-    /// The limits on the number and the total size of the already verified backup objects that the auditor reads again
-    /// in one periodic run. A single object may exceed the size limit. The following runs then reread no object until
-    /// the average size per run is within the limit.
+    /// The auditor periodically rereads backup objects that it has already verified. These constants limit the number
+    /// of objects and the number of bytes that one run rereads. The last object of a run may exceed the byte limit. The
+    /// excess bytes then count against the limits of the following runs.
     private static let scrubObjectsMax = 8
     private static let scrubBytesMax = 4 << 20
 

@@ -15,7 +15,8 @@ extension ChainWriter {
         var nextFetchTime = Instant.zero
         /// The last time at which the backup fetched records from the cluster or wrote an object to the store.
         var progressTime: Instant
-        /// The newest stored restore point. A new backup chain continues the `BackupTimeline` of this restore point.
+        /// The newest stored restore point. A new backup chain (a full backup and its increments) takes over this
+        /// restore point's history of events, such as data losses (`BackupTimeline`).
         var newestPoint: WrittenPoint?
         /// The numbers of the backup chains that exist in the backup location.
         var chains: Set<Int64> = []

@@ -129,8 +129,8 @@ final class ChainWriter {
         }
     }
 
-    /// Passes the previous backup chain's newest restore point to a chain that has no restore point yet. The new chain
-    /// then continues the `BackupTimeline` of the previous chain.
+    /// Lets a new backup chain continue the event history (`BackupTimeline`) of the previous chain. A chain is one full
+    /// backup and the increments that follow it. Does nothing if the new chain already has a restore point.
     private func inheritTimeline() {
         guard !hasPoint else { return }
         session.previousPoint = context.newestPoint
@@ -168,9 +168,9 @@ final class ChainWriter {
         }
     }
 
-    /// Fetches every readable log up to its high watermark, and then tries to take a restore point. In two cases, the
-    /// method schedules a retry instead of taking the restore point: an earlier step has failed (`failure`), or an
-    /// unreadable partition cannot be left out of the restore point yet.
+    /// Fetches every readable log up to its high watermark, and then tries to take a restore point. The method
+    /// schedules a retry instead if the caller passes an earlier error as `failure`. It also schedules a retry if a
+    /// partition is unreadable and the backup must still wait for that partition.
     private func copy(pass: Int, startTime: Timestamp, failure: BackupError?) {
         let start = loop.now
         inheritTimeline()

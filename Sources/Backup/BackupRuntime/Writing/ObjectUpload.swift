@@ -116,8 +116,8 @@ extension BackupLocation {
     }
 
     private func deleteEndPointers(before name: ObjectName, then: @escaping Completion<Void>) {
-        // Do not retry a failed request. The backup deletes the outdated end pointers again after the next restore
-        // point, so a retry would only delay the current restore point.
+        // Do not retry a failed request, because a retry would delay the current restore point. This method runs again
+        // after the next restore point, and then deletes any outdated objects that are left.
         var location = self
         location.retryTimeout = .zero
         location.retrying({

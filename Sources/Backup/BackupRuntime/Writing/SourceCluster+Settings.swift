@@ -10,8 +10,8 @@ package import WireMessages
 extension SourceCluster {
     /// The number of resources in one DescribeConfigs request. A response has about 2 KB for each topic.
     private static let resourcesPerRequest = 500
-    /// A topic name that no ACL is expected to mention. A request for this topic shows whether the backup may describe
-    /// the topics that only a wildcard ACL matches.
+    /// A made-up topic name that should match no ACL except a wildcard (`*`) ACL. The backup requests this topic's
+    /// metadata to test whether it is authorized to describe topics that have no ACL of their own.
     private static let unmentionedTopic: Identifier = "0-martlet-backup-permission-check"
     /// The time between two searches for topics that the backup is not authorized to describe. The search sends a
     /// Metadata request that is expected to fail, and a broker warns about a client that repeats a failing request
@@ -25,9 +25,9 @@ extension SourceCluster {
         "unclean.leader.election.enable",
     ]
 
-    /// The name prefixes of the topic configs that the backup also stores when a topic inherits the value from a static
-    /// or dynamic broker config. These configs decide which writes a topic accepts, and how the topic stores and
-    /// compacts the records.
+    /// The name prefixes of the topic configs that the backup stores even if the topic does not set them itself, but
+    /// inherits them from a static or dynamic broker config. These configs decide which writes a topic accepts, and how
+    /// the topic stores and compacts its records.
     private static let inheritedPrefixes = [
         "compression.", "delete.retention.ms", "max.compaction.lag.ms", "max.message.bytes",
         "message.timestamp.", "min.cleanable.dirty.ratio", "min.compaction.lag.ms",
@@ -324,8 +324,8 @@ extension SourceCluster {
                 }
                 return false
             }.compactMap { patterns[$0] }
-            // Cache the result only if no request has failed. After a failure, the search may have lacked the ACLs, so
-            // the search must run again the next time that the settings are read.
+            // Cache the list of hidden topics only if no request has failed. The list is derived from the ACLs, which
+            // may be missing after a failure. The list is then computed again the next time the settings are read.
             if metadata != nil, reading.failure == nil { hiddenTopics = (loop.now, hidden) }
             finish(hidden)
         }

@@ -244,9 +244,9 @@ package final class SourceCluster {
         let request = ListTransactionsRequest()
         let brokers = topology.brokers.filter { !isUnresponsive($0) }
         gather(brokers, { send(request, to: .node($0), then: $1) }) { results in
-            // If any request has failed, return an empty set. The broker that did not respond may have become the
-            // coordinator of any producer, and may be writing that producer's transaction markers. Once a broker has
-            // been unresponsive for `failureTimeout`, this method no longer queries that broker.
+            // If any request has failed, return no producers, because every producer may then have pending markers: the
+            // broker that did not respond may have become the coordinator of any producer. Once a broker has been
+            // unresponsive for `failureTimeout`, this method no longer queries that broker.
             guard results.allSatisfy({ $0.value?.errorCode == ErrorCode.none }) else {
                 return then([])
             }

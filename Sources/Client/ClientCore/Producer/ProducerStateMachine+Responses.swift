@@ -183,8 +183,8 @@ extension ProducerStateMachine {
         bumpEpochIfNeeded(of: queue, now: now)
     }
 
-    /// Performs the requested epoch bump of `queue` if it is due, and requests a new producer ID if the epoch is
-    /// exhausted.
+    /// Bumps the producer epoch of `queue` if a bump was requested and no longer has to wait for any batch. If the
+    /// epoch is already at its maximum, this method requests a new producer ID instead.
     mutating func bumpEpochIfNeeded(of queue: PartitionBatchQueue, now: Instant) {
         if queue.bumpEpochIfNeeded(), case .known = identity {
             identity = .unknown(notBefore: now, failures: 0)

@@ -77,8 +77,10 @@ final class ClientDriver {
 
     var now: Instant { runtime.loop.now }
 
-    /// Logs that a reloaded key store or trust store was rejected. The clients in tools and services have no logger.
-    /// Such a client passes the message to its identity provider, which writes the message to the process's log.
+    /// Logs a warning if the client has rejected a reloaded key store or trust store.
+    ///
+    /// The clients in tools and services have no logger. Such a client passes the warning to its `IdentityProvider`
+    /// (its source of Kerberos tickets and OAuth tokens), which can write to the process's log.
     private static func report(_ result: TLSReloadResult, to runtime: ClientRuntime) {
         guard case .rejected(let error) = result else { return }
         if let logger = runtime.instrumentation.logger {

@@ -12,10 +12,13 @@ internal import WireMessages
 ///     topic.start(receive: { key, value, offset in … }, then: { error in … })
 ///     topic.write([(key, value)]) { error in topic.readToEnd { error in … } }
 ///
-/// The reader returns only committed records, so `readToEnd` also waits for the transactions that are open. All
-/// operations fail with the error in `deletion` while the topic is deleted. The failure is permanent if the topic is
-/// then created again. The failure is also permanent if a truncation has removed records that the service has already
-/// received, unless the service has set `discardState`.
+/// The reader returns only committed records, so `readToEnd` also waits for the transactions that are open.
+///
+/// All operations fail in the following cases, and the property `deletion` holds the error:
+///
+/// - The topic has been deleted. If a new topic with the same name is created, the failure is permanent.
+/// - A truncation has removed records that the service has already received, and the service has not set
+///   `discardState`. This failure is permanent.
 public final class CompactedTopic {
     public typealias Completion = (ClientError?) -> Void
     /// The receiver of records. A null key is passed as an empty key.
@@ -223,7 +226,8 @@ extension CompactedTopic {
         if case .recordsLost(_, let expected, let actual) = notice, actual < expected {
             return handleTruncation(notice)
         }
-        // The recreated topic's records are unrelated to the state that the service has built from the old topic.
+        // If the topic was recreated, mark the service's state as invalid. The service has built that state from the
+        // old topic, whose records are unrelated to the new topic's records.
         if case .topicRecreated = notice { invalidation = deletionMessage }
         guard let deletion else { return log.error("internalTopicRecordsLost", ["cause": notice]) }
         log.error("internalTopicDeleted", ["cause": deletion])

@@ -9,9 +9,9 @@ public import TextFormats
 /// of the command-line tools validate both forms.
 @usableFromInline
 package struct ResolvedConfiguration: Sendable {
-    // The `@usableFromInline` attributes make the imports of this file count as used in its public interface. The
-    // compiler needs these `public import` declarations to specialize generic code in other modules
-    // (docs/design/streams.md).
+    // This file needs its `public import` declarations, so that the compiler can specialize generic code in other
+    // modules (docs/design/streams.md). The `@usableFromInline` attributes keep the compiler from reporting these
+    // public imports as unused.
     @usableFromInline package let properties: Properties
     let shutdownTimeout: Duration
     package let instrumentation: Instrumentation

@@ -9,7 +9,8 @@ internal import ConnectDatabase
 /// *reference*. The check interprets the converted value by its schema, as a consumer does, and compares the result
 /// with the reference.
 package struct ConversionCheck {
-    /// The unit of the plain number that the database computes for a column value.
+    /// The unit of a reference value. A reference value is a column's value that the database returns as a plain
+    /// number, so that the check can compare it with the converted value.
     package enum Quantity: Sendable {
         /// An integer or a decimal number.
         case number
@@ -43,13 +44,14 @@ package struct ConversionCheck {
         }
     }
 
-    /// The SQL expressions that the query must select in addition to the table's columns.
+    /// The SQL expressions that compute the reference numbers for this check. The query that reads the table must
+    /// select these expressions in addition to the table's columns.
     package var expressions: [String] { columns.map(\.reference.sql) }
 
-    /// Compares each converted value of `row` with the number that the database has computed for the same column.
-    /// Reports each mismatch as a value that the conversion has lost.
+    /// Checks that the values of `row` were converted for the change event without loss. Compares each converted value
+    /// with a reference number that the database has computed from the same column, and reports each mismatch.
     ///
-    /// - Parameter references: The results of `expressions` for the row.
+    /// - Parameter references: The reference numbers, which are the results of `expressions` for the row.
     package func compare(_ row: EventRow, with references: [String?]) {
         for ((field, position, reference), text) in zip(columns, references) {
             let value =
@@ -64,9 +66,11 @@ package struct ConversionCheck {
         }
     }
 
-    /// Returns true if a converted value equals `reference`, which is the number that the database has computed for the
-    /// value. If the value's schema is less precise than the column, `reference` is first rounded to a double or to
-    /// milliseconds.
+    /// Returns true if the connector has converted a column value correctly. `value` is the converted value.
+    /// `reference` is the same column value, which the database has returned as a plain number, such as the days since
+    /// 1970 for a date.
+    ///
+    /// If `schema` is less precise than the column, `reference` is first rounded to a double or to milliseconds.
     static func matches(_ value: Value, _ schema: Schema, _ quantity: Quantity, reference: String)
         -> Bool
     {

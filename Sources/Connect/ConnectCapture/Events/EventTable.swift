@@ -55,8 +55,8 @@ package final class EventTable {
         }
     }
 
-    /// Reports that a change event lacks the real value of a column. After such a report, the table does not count as
-    /// matching its topic.
+    /// Reports that a change event lacks the real value of a column. After this report, the verification that compares
+    /// the table with its topic no longer declares that the two match.
     package func reportLostValue(_ cause: () -> String) {
         warnings.onLostValue?(name.description, cause)
     }

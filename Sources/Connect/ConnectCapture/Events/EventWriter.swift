@@ -31,8 +31,8 @@ package final class EventWriter {
     package let settings: CaptureSettings
     package let describesTransactions: Bool
     package let partition: SourcePartition
-    /// The state that records which captured tables are known to match their topics. If a table's rows may have changed
-    /// without change events, the log decoder uses this property to request a comparison of the table with its topic.
+    /// Tracks which captured tables are known to match their topics. If a table's rows may have changed without change
+    /// events, the decoder of the database's log uses this object to request a comparison of the table with its topic.
     package let checks: TableChecks
     package var records: [SourceRecord] = []
     /// The processing time that the writer puts into new events, in milliseconds since 1970.
@@ -86,9 +86,11 @@ package final class EventWriter {
         }
     }
 
-    /// Restores the `WriterID`, which identifies this connector in the event headers, from the stored source offset.
-    /// The comparison of a table with its topic converts the table's rows to change events, and these events must have
-    /// the same ID as the events that the task has written. Call this method before `identifyConnector`.
+    /// Restores the `WriterID` from the stored source offset. This ID identifies the connector in the event headers.
+    /// Call this method before `identifyConnector`.
+    ///
+    /// The ID is needed to compare a table with its topic. The comparison converts the table's rows to change events,
+    /// and these events must have the same ID as the events in the topic.
     package func restoreWriterID(from offset: SourceOffset?) throws(ConnectError) {
         let key = TableCheckTracker.offsetKey
         guard let json = try offset?.json(of: key, named: key) else { return }

@@ -96,11 +96,11 @@ package final class CheckRequester {
 
     func snapshotCompleted() { checks.withState { $0.tracker.requestChecksAfterSnapshot() } }
 
-    /// Runs at the end of each batch of source records. The method serializes the `TableCheckTracker`, which records
-    /// which tables match their topics, into `stored`. It also clears the warnings about lost changes if a user has
-    /// requested that.
+    /// Runs at the end of each batch of source records. This method serializes the tables' verification state
+    /// (`TableCheckTracker`) into `stored`. If a user has asked to clear the warnings about lost changes, this method
+    /// also clears these warnings.
     ///
-    /// - Returns: True if a comparison of a table with its topic is waiting for the task's next source offset.
+    /// - Returns: True if a verification thread is waiting for the task to produce its next source offset.
     package func finishBatch(snapshots: [SnapshotRequest]) -> Bool {
         if checks.withState({ exchange(&$0.isClearingRequested, with: false) }) {
             LossWarnings.clear(warnings, checks: checks)

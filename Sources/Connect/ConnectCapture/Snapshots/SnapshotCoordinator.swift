@@ -16,17 +16,18 @@ package protocol SnapshotPosition {
     var snapshots: [SnapshotRequest] { get set }
 }
 
-/// The rows that a snapshot reads from one consistent view of the database. A part consists of either all remaining
-/// rows or one chunk of an incremental snapshot.
+/// One part of a snapshot, which consists of rows that are read from one consistent view of the database. The part
+/// contains either all remaining rows of the snapshot, or one chunk of an incremental snapshot.
 package protocol SnapshotPart: AnyObject {
     /// The snapshot request to which these rows belong. The request's cursor is the position at which the reading of
     /// the rows began.
     var request: SnapshotRequest { get }
-    /// The snapshot request with its cursor moved past the last written row, or nil if the snapshot has no more rows.
+    /// A copy of `request` that resumes the snapshot after the last row that has been written. The value is nil if the
+    /// snapshot has no more rows.
     var progress: SnapshotRequest? { get }
 
-    /// Writes the events of one or more rows, and waits at most `limit` for the server. Returns nil if no rows of this
-    /// part remain.
+    /// Reads the next rows of the snapshot, and writes their change events. Waits at most `limit` for the database
+    /// server. Returns nil if this `SnapshotPart` has no more rows.
     func writeNextRows(waiting limit: Duration) throws -> CaptureStep?
 }
 
@@ -101,9 +102,11 @@ package final class SnapshotCoordinator<Source: SnapshotSource> {
         (self.source, self.checks, self.context) = (source, checks, context)
     }
 
-    /// Begins a snapshot of tables. The caller passes the closure `attempt`, which starts to read the rows, and thereby
-    /// chooses the database transaction of the snapshot. For example, the caller can choose a transaction that sees
-    /// exactly the data from before the start of a new change stream.
+    /// Begins a snapshot of tables.
+    ///
+    /// - Parameter attempt: Starts to read the rows. This closure lets the caller choose the database transaction in
+    ///   which the rows are read. For example, the caller can use a transaction that sees the database exactly as it
+    ///   was when a new change stream started.
     package func begin(_ request: SnapshotRequest, with attempt: (Source) throws -> SnapshotAttempt)
         throws
     {

@@ -153,10 +153,11 @@ final class BinlogSession {
         let existing = try catalog.tables { _ in true }.map(\.name)
         let captured = try existing.filter(settings.captures)
         decoder.cascades = try check.cascadingKeys(captured: captured)
-        // Each table has a fingerprint, and a change of the fingerprint triggers a comparison of the table with its
-        // topic. The fingerprint omits the table's definition, because the task sees every DDL statement in the binlog.
-        // The fingerprint includes the cascading foreign keys. A new cascading key may already have changed rows before
-        // the task found the key, and the binlog has no events for such changes.
+        // Update each table's fingerprint. When a fingerprint changes, the table is compared with its topic.
+        //
+        // The fingerprint covers the cascading foreign keys, because the binlog has no events for the rows that a
+        // cascade changes. A new foreign key may have changed rows before the task noticed the key. The fingerprint
+        // omits the table's definition, because the task sees every DDL statement in the binlog.
         checks.update(
             to: captured.map {
                 ($0, .init(definition: "", logging: decoder.cascades.fingerprint(of: $0)))
@@ -187,8 +188,9 @@ final class BinlogSession {
                     + "could not see a captured table before, the table's earlier rows have no "
                     + "events. Run martlet connect verify.")
         }
-        // Without a complete schema history, the task cannot identify the newly visible tables, so it takes no
-        // snapshot. The background comparison of each table with its topic will find the missing rows.
+        // A change of the database user's privileges can make more tables visible. The task can identify these tables
+        // only if its schema history is complete, so it takes no snapshot otherwise. The background comparison of each
+        // table with its topic will then find the missing rows.
         guard position.scope.hasCompleteHistory else { return }
         if !position.snapshots.contains(SnapshotRequest(.initial)) {
             position.snapshots.append(CaptureScope.snapshot(of: revealed))

@@ -37,8 +37,9 @@ final class BinlogSnapshots: SnapshotSource {
     /// Returns true if new queries can see all transactions that the task has streamed. The server sends a transaction
     /// in the binlog stream shortly before queries can see that transaction.
     func isStreamVisible(at position: BinlogPosition) throws -> Bool {
-        // In the middle of a transaction, the task has already written some of its change events, but `position` does
-        // not include the transaction yet. The visibility check below would miss the transaction, so return false.
+        // Return false while the task is in the middle of a binlog transaction. The task has already emitted some of
+        // the transaction's change events, but `position` does not include the transaction yet. The code below would
+        // therefore not check whether queries can see this transaction.
         guard !decoder.isInTransaction else { return false }
         guard catalog.isMariaDB else {
             return try isCommitted(position) ?? catalog.unfinishedCommits().isEmpty

@@ -5,8 +5,8 @@ internal import TextFormats
 /// The state that the task needs to detect tables that become visible when the database user is granted a new
 /// privilege. The task then takes a snapshot of these tables. The state is stored in the source offset.
 struct CaptureScope: Equatable {
-    /// The maximum number of tables that a snapshot request lists by name. If more tables have become visible, the
-    /// request selects all tables instead.
+    /// The maximum number of tables that a snapshot request lists by name. If new privileges give the database user
+    /// access to more tables than this limit, the request selects all tables instead.
     private static let listedTablesMax = 100
 
     /// A digest of the user's privileges, which determine the tables that a snapshot can see, or nil if the privileges

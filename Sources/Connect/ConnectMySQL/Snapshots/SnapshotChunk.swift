@@ -62,7 +62,8 @@ final class SnapshotChunk: SnapshotPart {
         return next == nil ? nil : progress
     }
 
-    /// Writes a snapshot event for each row of the chunk that the binlog has not changed since the chunk was read.
+    /// Writes a snapshot event for each row of the chunk. Skips a row if the binlog shows that the row has changed
+    /// since the chunk was read.
     func writeNextRows(waiting limit: Duration) throws -> CaptureStep? {
         guard !isWritten else { return nil }
         let source = EventSource(

@@ -27,9 +27,9 @@ final class TableScan {
     /// The indexes of the key columns whose text is ambiguous. The query selects their exact values as additional
     /// columns.
     private let exactIndexes: [Int]
-    /// The check that compares converted values with numbers that the database computes for the same columns. The query
-    /// selects these numbers as its last columns. The property is nil unless the scan reads the rows for a comparison
-    /// of the table with its topic.
+    /// The check that dates, times and exact numbers keep their values when a row is converted to a change event. For
+    /// this check, the query also selects each such value as a plain number, in additional columns at the end of the
+    /// row. The property is nil unless the scan reads the rows to compare the table with its topic.
     private let conversionCheck: ConversionCheck?
     private var current = RawRow()
     private var spare = RawRow()

@@ -44,9 +44,11 @@ final class PostgresSnapshots: SnapshotSource {
         assumeStreamed(transaction: id)
     }
 
-    /// Adds a transaction to the list of streamed transactions that must be visible in every new snapshot. The task
-    /// also calls this method for a partly processed transaction when it reconnects, because it may already have
-    /// emitted some events of that transaction.
+    /// Records that the task has received a transaction from the replication stream. Every later table snapshot must
+    /// see that transaction.
+    ///
+    /// After a reconnect, the task also calls this method for the transaction that it had only partly processed,
+    /// because it may already have emitted some events of that transaction.
     func assumeStreamed(transaction id: UInt32) {
         if recentTransactions.count == 2 * Self.recentTransactionsMax {
             recentTransactions.removeFirst(Self.recentTransactionsMax)
@@ -54,7 +56,7 @@ final class PostgresSnapshots: SnapshotSource {
         recentTransactions.append(id)
     }
 
-    /// Returns true if all streamed transactions are visible to new queries.
+    /// Returns true if new queries can see all transactions that the task has received from the replication stream.
     func isStreamVisible() throws -> Bool {
         try containsStream(catalog.connection.currentVisibility())
     }

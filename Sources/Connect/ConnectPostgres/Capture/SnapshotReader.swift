@@ -16,8 +16,8 @@ final class SnapshotReader: SnapshotPart {
         var limit: Int?
         /// The names and types of the key's columns, for `SnapshotRequest.Cursor`.
         var keyColumns: [String] = []
-        /// The check that compares converted values with numbers that the database computes. The value is nil unless
-        /// the scan is part of a verification.
+        /// The check that dates, times and numbers keep their values when a row is converted to a change event. The
+        /// value is nil unless the table is being read for a comparison with its topic.
         var conversionCheck: ConversionCheck?
         var count = 0
         /// The cached `source` field of the events, which is the same for most rows.
@@ -29,12 +29,14 @@ final class SnapshotReader: SnapshotPart {
         }
     }
 
-    /// How many rows the reader reads from a table. The rows are sorted by key only with the limit `chunk`.
+    /// How many rows the reader reads from a table. The reader sorts the rows by key only if the limit is `.chunk`.
     enum Limit {
-        /// Reads one chunk if the snapshot is incremental and the table has a key. Otherwise reads all rows.
+        /// At most the configured chunk size, if the snapshot is incremental and the table has a key. Otherwise all
+        /// rows.
         case chunk
         case rows(Int)
-        /// All rows, for a verification. The reader also checks the conversion of their values.
+        /// All rows, for comparing the table with its topic. The reader also checks that the connector converts the
+        /// column values correctly (`ConversionCheck`).
         case wholeTable
     }
 

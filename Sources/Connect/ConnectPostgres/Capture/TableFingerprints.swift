@@ -3,26 +3,28 @@ internal import ConnectDatabase
 internal import ConnectVerification
 internal import SQLClient
 
-/// The query that detects DDL, which PostgreSQL's replication stream does not report (docs/design/capture.md). The
-/// query computes a fingerprint with three parts for each table.
+/// The query that detects DDL statements, which PostgreSQL's replication stream does not report
+/// (docs/design/capture.md). For each table, the query computes a fingerprint with three parts: `definition`, `logging`
+/// and `storage`.
 ///
-/// The part `definition` consists of the `xmin` of each catalog row that defines or publishes the table or one of its
-/// partitions. An `xmin` also reveals a change that was later reverted. The query uses the table's row in `pg_type`
-/// instead of its row in `pg_class`. A rename changes both rows, whereas `GRANT` and storage parameters, which cannot
-/// affect events, change only the row in `pg_class`.
+/// `definition` detects changes to the definition of the table or of its partitions. It consists of the row versions
+/// (`xmin`) of the catalog rows that define them or add them to the publication. A row version reveals even a change
+/// that was later reverted. The query reads the table's row in `pg_type`, because that row changes when the table is
+/// renamed. The row in `pg_class` is unsuitable, because it also changes with `GRANT` and with storage parameters,
+/// which cannot affect change events.
 ///
-/// The part `logging` consists of the table's OID and of the catalog rows that publish the table. This part changes
-/// only if the stream may have omitted changes. `ChangeDecoder` detects the changes that were made while the table had
-/// another name.
+/// `logging` changes only if the stream may have omitted changes to the table's rows. It consists of the table's OID
+/// and of the catalog rows that add the table to the publication. It does not cover a temporary rename of the table.
+/// `ChangeDecoder` detects the row changes that were made under another table name.
 ///
-/// The part `storage` is the OID of the table's TOAST table. `SET UNLOGGED` and `SET LOGGED` can both run between two
-/// queries. Each of these statements gives the table a new TOAST table, whereas `TRUNCATE`, `VACUUM FULL` and `CLUSTER`
-/// keep the OID. The part is omitted if the publication names the table, because PostgreSQL then rejects `SET
-/// UNLOGGED`.
+/// `storage` detects that the table was unlogged for a while between two runs of the query. It is the OID of the
+/// table's TOAST table. `SET UNLOGGED` and `SET LOGGED` change this OID, whereas `TRUNCATE`, `VACUUM FULL` and
+/// `CLUSTER` do not. `storage` is omitted if the publication lists the table by name, because PostgreSQL then rejects
+/// `SET UNLOGGED`.
 ///
-/// Adding a table to a publication does not wait for the transactions that are writing to the table. The stream omits
-/// the changes that these transactions have already made. The fingerprint therefore also shows whether such a
-/// transaction is still open, so that the table is compared with its topic again when the transaction has ended.
+/// The fingerprint also shows whether a transaction is still open that was writing to the table when the table was
+/// added to the publication. PostgreSQL does not wait for such a transaction, and the stream omits the transaction's
+/// earlier changes. The table is therefore compared with its topic again after the transaction has ended.
 struct TableFingerprints {
     private struct Versions {
         /// The row versions (`xmin`) of the system catalog rows that define the table.
@@ -59,8 +61,9 @@ struct TableFingerprints {
             .map { table in
                 let members = table.isPartitioned ? trees[table.rootID] ?? [] : [table]
                 let definition = members.map { versions[$0.id]?.definition ?? "" }
-                // The replication stream may omit the writes to some tables or partitions. Add their write counts from
-                // the server's statistics to the fingerprint, because nothing else reveals these writes.
+                // The replication stream may omit the writes to some tables or partitions. Only the write counts in the
+                // server's statistics reveal these writes. Include the counts in the table's fingerprint, which is the
+                // value that the connector watches to detect changes.
                 let omitted = members.filter { !coverage.isStreamed($0) }.map {
                     versions[$0.id]?.writes ?? ""
                 }

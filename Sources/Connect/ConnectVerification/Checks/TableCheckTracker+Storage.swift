@@ -13,8 +13,8 @@ extension TableCheckTracker {
     private static let restoredIncident =
         "An event before the task's start may have changed rows without change events"
 
-    /// Restores the tables' verification state from a source offset. Each table that is not verified must be compared
-    /// with its topic again.
+    /// Restores the tables' verification state from the JSON that the task has stored in its Kafka Connect source
+    /// offset. Each table that is not marked as verified must be compared with its topic again.
     ///
     /// - Parameter settingsDigest: A digest of the connector settings that affect the records. If the stored digest
     ///   differs, the verified tables must also be compared again.
@@ -53,11 +53,15 @@ extension TableCheckTracker {
         }
     }
 
-    /// Returns the tables' verification state as JSON text for the source offset.
+    /// Returns the verification state of the tables as JSON text, which the connector stores in its Kafka Connect
+    /// source offset.
     ///
-    /// The entry of a table has the form `DIGESTS:CHECK_TIME:DIFFERING_ROWS:FLAGS`. `DIGESTS` has the form
-    /// `definition/logging/storage.topicName.topicID` without the unknown parts, and ends with `.e` if records of the
-    /// topic have expired.
+    /// Each table has an entry of the form `DIGESTS:CHECK_TIME:DIFFERING_ROWS:FLAGS`. `DIGESTS` joins these parts, and
+    /// omits any part that is unknown:
+    ///
+    /// - `definition/logging/storage`: the digests of these three fields of the table's `Fingerprint`.
+    /// - `.topicName.topicID`: the digests of the topic's name and ID.
+    /// - `.e`: present only if records of the topic have expired.
     package func stored(settingsDigest: String) -> String {
         // Serialize the tables that have a warning first, because the size limit may drop the last tables of the list.
         // If a table with a warning were dropped, a restarted task could not rediscover the cause of the warning.

@@ -1,7 +1,8 @@
 /// The methods that detect that a captured table's topic has lost records. A topic loses records when it is deleted or
 /// recreated, and through retention or a DeleteRecords request. The database's log shows none of these events.
 extension TableCheckTracker {
-    /// The properties of a topic that change when Kafka removes records other than by compaction.
+    /// The state that reveals whether a topic has lost records. The ID changes when the topic is recreated.
+    /// `hasExpiredRecords` becomes true when retention or a DeleteRecords request removes records.
     package struct TopicState: Sendable {
         let id: String
         let hasExpiredRecords: Bool
@@ -12,8 +13,8 @@ extension TableCheckTracker {
         }
     }
 
-    /// Short digests of a topic's name and ID, and whether records of the topic have expired. The source offset stores
-    /// this form for each captured table.
+    /// A compact description of a topic: short digests of its name and ID, and whether any of its records have expired.
+    /// The connector stores one description for each captured table in its Kafka Connect source offset.
     struct TopicDigest: Equatable, Sendable {
         var name: String
         /// The digest of the topic's ID, or an empty string if the topic does not exist.
@@ -21,8 +22,8 @@ extension TableCheckTracker {
         var hasExpiredRecords = false
     }
 
-    /// The number of characters that are kept of the digests of a topic's name and ID. Longer digests would reduce the
-    /// number of tables that fit into a source offset.
+    /// The lengths in characters of the digests of a topic's name and ID. The digests are short because the connector
+    /// stores them for every captured table in one Kafka Connect source offset, whose size is limited.
     private static let topicDigestLengths = (name: 7, id: 5)
 
     /// True if the topic of at least one captured table has been recorded.

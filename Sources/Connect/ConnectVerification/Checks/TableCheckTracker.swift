@@ -22,19 +22,19 @@ package struct TableCheckTracker: Sendable {
     package struct ComparisonToken: Equatable, Sendable {
         fileprivate let sequence: Int
 
-        /// The token for a provisional result of a comparison. Such a result appears in the status, but the pending
-        /// request for a comparison remains.
+        /// The token to pass when recording a provisional result of comparing a table with its topic. The result
+        /// appears in the table's status, but the request to compare the table stays pending.
         package static let intermediate = ComparisonToken(sequence: -1)
     }
 
-    /// The texts that summarize a captured table's definition and how the database logs the table's changes. If any
-    /// text changes, the table must be compared with its topic again.
+    /// The strings with which the connector detects changes to a captured table's definition, or to the way in which
+    /// the database logs the table's changes. If any string changes, the table must be compared with its topic again.
     package struct Fingerprint: Sendable {
-        /// A string that changes with each DDL statement that can change the table's rows. Comparing the table with its
-        /// topic reveals all effects of such a statement.
+        /// A string that changes with each DDL statement that can change the table's rows. The connector can find all
+        /// rows that such a statement has changed by comparing the table with its topic.
         let definition: String
-        /// A string that changes whenever the database's transaction log may have omitted some inserts, updates or
-        /// deletes of the table.
+        /// A string that describes how the database logs the table's changes. If this string changes, some inserts,
+        /// updates or deletes of the table may be missing from the log that the connector reads.
         let logging: String
         /// A string that changes when the database rewrites the table. Such a rewrite may mean that the table was
         /// unlogged for a while, so that its changes produced no events. The value is nil if the database's catalog has
@@ -58,19 +58,19 @@ package struct TableCheckTracker: Sendable {
     struct Incident: Sendable {
         /// A sentence without a final period that describes the incident.
         let event: String
-        /// True if consumers may have missed change events. Comparing the table with its topic cannot show which events
-        /// are missing, so only the user can clear such an incident. If the value is false, a conclusive comparison
-        /// clears the incident.
+        /// True if consumers may have missed change events in this incident. Only the user can then clear the incident,
+        /// because comparing the table with its topic cannot show which events are missing. If the value is false, a
+        /// conclusive comparison clears the incident.
         var hasLostEvents = false
     }
 
     struct Entry: Sendable {
         /// The digest of `Fingerprint.definition`.
         var fingerprint = TableCheckTracker.digest(of: "")
-        /// The digest of `Fingerprint.logging`, or nil if the connector has not yet reported a fingerprint for the
-        /// table.
+        /// The hash of `Fingerprint.logging`, which is a string that changes whenever the database's transaction log
+        /// may have omitted writes to the table. The value is nil until the connector has reported that string.
         var logging: String?
-        /// The digest of `Fingerprint.storage`.
+        /// The hash of `Fingerprint.storage`, which is a string that changes whenever the database rewrites the table.
         var storage: String?
         /// The table's topic, with the state that the topic had when it was last listed.
         var topic: TopicDigest?
@@ -81,8 +81,8 @@ package struct TableCheckTracker: Sendable {
         var request: Request?
         /// The number of consecutive failed comparisons.
         var failures = 0
-        /// The earliest time at which a recurring event, such as a cascading delete, may trigger the next comparison of
-        /// the table with its topic.
+        /// The earliest time at which a routine database event, such as a cascading delete, may trigger another
+        /// comparison of the table with its topic.
         var backoffEnd: Int64 = 0
     }
 
@@ -101,9 +101,9 @@ package struct TableCheckTracker: Sendable {
     /// The tables that are no longer captured, for example because of a rename, with the most recent table last. If
     /// such a table is captured again, its consumers have missed the changes that were made in between.
     var absentTables: [String] = []
-    /// The description of an incident in which change events may have been lost. The value is set only if the incident
-    /// occurred before the tracker had the full list of captured tables. `update` later applies the incident to each
-    /// table that it adds to the list.
+    /// The description of an incident that may have lost change events, and that occurred before the tracker knew all
+    /// captured tables. Nil if there was no such incident. When `update` later adds the remaining tables, it records
+    /// the incident for each of them.
     var unlistedLoss: String?
     /// The ID that the connector puts into the headers of its events, or nil if the task has never connected to the
     /// database.
@@ -279,8 +279,9 @@ package struct TableCheckTracker: Sendable {
             // an earlier comparison has found differing rows, keep showing that result instead of the failure.
             if entry.request != nil, entry.differingRows == nil { entry.outcome = outcome }
         } else {
-            // An inconclusive comparison may have missed the differences that an earlier comparison found, for example
-            // because retention has deleted records. Record an incident, so that the table keeps a warning.
+            // An earlier comparison found differences, and this comparison is inconclusive. It may have missed these
+            // differences, for example because retention has deleted records. Set `incident`, so that the table's
+            // status keeps showing a warning.
             if entry.differingRows != nil, case .unverifiable = outcome, entry.incident == nil {
                 entry.incident = Incident(event: "An earlier check has found differences")
             }

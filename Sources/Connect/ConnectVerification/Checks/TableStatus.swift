@@ -2,7 +2,7 @@ package import TextFormats
 
 /// The verification state of a captured table, as the task's status and the metrics show it.
 package struct TableStatus: Equatable, Sendable {
-    /// The states in the order in which the status lists their tables.
+    /// The verification state of a table. The task's status sorts the tables by state, in the order of these cases.
     package enum State: String, CaseIterable, Sendable {
         case differs = "DIFFERS"
         /// No conclusive comparison has shown that the consumers of the topic have a correct copy of the table.

@@ -1,17 +1,17 @@
 package import Bytes
 
-/// An index of the latest record of each key in a topic. The comparison of a table with its topic uses the index to
-/// recognize equal rows by their encoded bytes.
+/// An index of the latest record of each key in a topic. The index speeds up the comparison of a database table with
+/// its topic, because it compares encoded bytes and so avoids expensive decoding.
 ///
-/// Decoding a row and its record costs several times as much as capturing the row. A row *matches* if its encoded key
-/// and columns equal the bytes of the key's latest record before the table scan. Neither a matching row nor the records
-/// of its key need to be decoded. The index can prove only equality, so `TableComparison` compares all other keys.
+/// The index is built before the table is scanned. A table row *matches* if its encoded key and columns equal the bytes
+/// of the indexed record. A matching row needs no further comparison. Different bytes do not prove that the values
+/// differ, so `TableComparison` compares the decoded values of all other keys.
 package struct EncodedRowIndex {
     package enum Verdict {
         case matches
         case needsComparison
-        /// The table scan has already returned a row with the same key, and that row was equal to the key's latest
-        /// record. `TableComparison` must receive both rows to report the duplicate key.
+        /// The row has the same key as an earlier row of the table scan, and the verdict for that earlier row was
+        /// `matches`. The caller must pass both rows to `TableComparison`, so that it can report the duplicate key.
         case duplicatesMatchedRow
     }
 
@@ -38,9 +38,8 @@ package struct EncodedRowIndex {
     /// to the same key, which makes the index unusable.
     private var decodedKeys: Set<Int> = []
     private var hasOmittedKeys = false
-    /// False if the index cannot determine the affected rows of some record from the bytes of the record's key. An
-    /// example is a truncate event, which affects all rows. An unusable index never reports that a table row equals its
-    /// record.
+    /// False if the topic has a record whose key bytes do not identify exactly one table row. An example is a truncate
+    /// event, which affects all rows. While the value is false, the index reports no row as matching the topic.
     package private(set) var isUsable = true
 
     /// Creates an empty index.
@@ -55,8 +54,8 @@ package struct EncodedRowIndex {
     package var keyCount: Int { entries.count }
     package var matchedCount: Int { entries.values.count { $0.state == .matched } }
 
-    /// True if every key in the topic is either deleted or has a table row with equal bytes. The indexed records then
-    /// need no further comparison.
+    /// True if, for every key in the topic, the latest record is either a tombstone or equals the encoded table row
+    /// byte for byte. The indexed records then need no further comparison.
     package var hasMatchedAllKeys: Bool {
         isUsable && !hasOmittedKeys
             && entries.values.allSatisfy { $0.state == .matched || $0.state == .deleted }

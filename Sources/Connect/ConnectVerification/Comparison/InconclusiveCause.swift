@@ -12,7 +12,8 @@ package enum InconclusiveCause: Equatable, Sendable {
     case unreadableLayout(String)
     /// The connector discards inserts, updates or deletes on purpose. The text names the responsible setting.
     case omittedChanges(by: String)
-    /// The connector has not read all rows that existed at its first start. The text names the responsible setting.
+    /// The connector has not read all rows that existed when it first started. The associated value names the setting
+    /// that has caused the connector to omit these rows.
     case omittedRows(by: String)
     /// The transforms discard the records that delete a row.
     case discardedDeletes
@@ -34,9 +35,10 @@ package enum InconclusiveCause: Equatable, Sendable {
     /// is the reason.
     case skippedValues(String)
 
-    /// True if this cause can prevent the comparison of a table with its topic from finding a real difference. If the
-    /// value is false, this cause matters only when the comparison finds a mismatch that the cause could have produced.
-    /// Only then is the comparison inconclusive.
+    /// True if this cause can hide a real difference between a table and its topic.
+    ///
+    /// If the value is false, the cause can at most produce a false mismatch. Such a cause makes a comparison
+    /// inconclusive only if the comparison finds a mismatch that the cause can explain.
     var canHideDifferences: Bool {
         switch self {
         case .omittedRows, .unknownWriter, .placeholder: false

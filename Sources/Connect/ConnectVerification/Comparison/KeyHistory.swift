@@ -36,8 +36,8 @@ struct KeyHistory {
         /// topic may therefore still be correct. Compaction may have removed the record that equals the row, or the
         /// concurrent change may have corrected the difference.
         case undecided
-        /// All comparable columns are equal, but the topic has only a placeholder for an unchanged large (TOAST)
-        /// column.
+        /// No difference was found, but at least one column could not be compared. For that column, the topic has only
+        /// the placeholder that stands for an unchanged large value (a PostgreSQL TOAST value).
         case hasPlaceholder
     }
 

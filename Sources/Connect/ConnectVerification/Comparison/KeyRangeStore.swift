@@ -32,7 +32,8 @@ final class KeyRangeStore {
 
     private let bufferBytes: Int
     private let makeFile: TemporaryFileFactory
-    /// Two consecutive lists for each range: first the table rows, and then the topic records.
+    /// Two consecutive lists for each range of key hashes. The first list has the table rows, and the second list has
+    /// the topic records.
     private var lists: [VersionList]
     private var file: (any File)?
     private var fileSize: Int64 = 0
@@ -56,8 +57,8 @@ final class KeyRangeStore {
         lists[index].buffer += bytes
     }
 
-    /// Passes the contents of one range of key hashes to `receive`: first the table rows, and then the topic records.
-    /// Both are passed in the order in which they were appended.
+    /// Calls `receive` for each table row, and then for each topic record, whose key hashes to the bucket with the
+    /// index `range`. The rows and the records each keep the order in which they were appended.
     func forEachVersion(inRange range: Int, _ receive: (RowVersion) throws -> Void) throws {
         try forEachVersion(inList: 2 * range, receive)
         try forEachVersion(inList: 2 * range + 1, receive)

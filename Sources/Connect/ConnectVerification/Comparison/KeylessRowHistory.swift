@@ -5,8 +5,8 @@
 struct KeylessRowHistory {
     var copiesInTable: Int64 = 0
 
-    /// The number of copies of the row according to the records that precede the table scan. The count applies the
-    /// records in offset order, and ignores a deletion while the count is 0.
+    /// The number of copies of the row that the topic had before the table scan, counted in offset order. Each insert
+    /// event adds 1. Each delete event subtracts 1, unless the count is already 0.
     private var copiesInOffsetOrder: Int64 = 0
     /// The number of insert events minus the number of delete events for this row, among the records that were written
     /// before the table scan. Unlike `copiesInOffsetOrder`, this sum does not depend on the order of the records. The
@@ -37,9 +37,9 @@ struct KeylessRowHistory {
     func verdict(truncations: TruncateEvents) -> KeyHistory.Verdict {
         if truncations.isInWindow, copiesInTable == 0 { return .equal }
         if let changeInWindow {
-            // The row changed during the table scan, so the scan may or may not have seen the change. If several
-            // identical rows exist, the change could hide a wrong number of these rows in the topic. The result is
-            // therefore `equal` only if no count exceeds 1 or is negative.
+            // The row changed during the table scan, so the scan may or may not have seen the change. With several
+            // identical rows, it is then impossible to tell whether the topic has the right number of copies. The
+            // result is therefore `equal` only if every count is 0 or 1.
             let counts = [copiesInTable, copiesInTopic, copiesInTopic + changeInWindow]
             return counts.allSatisfy { $0 == 0 || $0 == 1 } ? .equal : .undecided
         }

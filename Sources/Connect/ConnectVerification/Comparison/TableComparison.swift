@@ -8,12 +8,13 @@ package final class TableComparison {
     /// A key for which the table and the topic are known to differ.
     package struct DifferingKey {
         package let group: Int
-        /// The number of the table's rows with this key, and the encoded Kafka record that would write such a row. The
-        /// number exceeds 1 only in a table without a primary key, where the whole row serves as the key.
+        /// The table's side of the difference. `count` is the number of rows with this key, and `payload` is such a
+        /// row, encoded as a Kafka record. `count` can exceed 1 only in a table without a primary key, where the whole
+        /// row serves as the key.
         package let inTable: (count: Int64, payload: [UInt8])
-        /// The number of rows with this key according to the topic's records, and the encoded record of one of these
-        /// rows. If the topic has more rows with this key than the table has, `payload` is the latest record that wrote
-        /// such a row.
+        /// The topic's side of the difference. `count` is the number of rows that have this key according to the
+        /// topic's records. If `count` exceeds the number of such rows in the table, `payload` is the latest encoded
+        /// record that wrote a row with this key.
         package let inTopic: (count: Int64, payload: [UInt8])
         package let key: RowKey
     }
@@ -25,15 +26,16 @@ package final class TableComparison {
         var columnNumbers: [String: Int] = [:]
         var truncations = TruncateEvents()
         var isKeyless = false
-        /// For each kind of mismatch between a table and its topic, the first known harmless explanation, such as
-        /// expired records. An explained mismatch does not prove that the connector has lost a change event.
+        /// The known harmless causes of mismatches between a table and its topic, such as expired records. Only the
+        /// first cause is kept for each kind of mismatch. A mismatch with such a cause does not prove that the
+        /// connector has lost a change event.
         var explanations: [TableComparisonResult.Finding: InconclusiveCause] = [:]
     }
 
     private struct KeyState {
         var history: KeyHistory
-        /// The number of the table's rows with this key. For a table without a key, this value also tracks how many
-        /// identical rows exist according to the topic's records.
+        /// The counts of the rows with this key. The first count is the number of such rows in the table. For a table
+        /// without a key, a second count is the number of identical rows according to the topic's records.
         var copies = KeylessRowHistory()
         var rowPayload: [UInt8] = []
         var recordPayload: [UInt8] = []
@@ -86,8 +88,9 @@ package final class TableComparison {
         return number
     }
 
-    /// Declares that the tables of a comparison group have no key, so that a digest of the whole row serves as the key.
-    /// The comparison then counts the copies of each row. Call this method before any call of `declare` for the group.
+    /// Declares that the tables in `group` have no key. A group consists of a topic and the tables that are written to
+    /// that topic. For tables without a key, the comparison identifies each row by a digest of the whole row, and
+    /// counts the copies of each row. Call this method before any call of `declare` for the group.
     package func declareKeyless(_ group: Int) { groups[group].isKeyless = true }
 
     package func add(_ row: DigestedRow, to group: Int, payload: [UInt8] = []) throws {
@@ -98,8 +101,8 @@ package final class TableComparison {
                 columns: digests(of: row, in: group), payload: payload))
     }
 
-    /// Adds `count` to the number of rows in the result of `group`. The caller uses this method for rows that it has
-    /// already found equal to their records, and that it therefore does not pass to the comparison.
+    /// Adds `count` to the number of compared rows of `group`, without comparing any rows. Use this method for table
+    /// rows that are already known to match their records in the topic.
     package func countEqualRows(_ count: Int, in group: Int) {
         groups[group].result.rowCount += Int64(count)
     }
@@ -247,8 +250,9 @@ package final class TableComparison {
     }
 
     /// Compares the table row of one key with the key's records in the topic. If they differ, this method adds the
-    /// mismatch to `result` and returns the kind of the mismatch. Returns nil if the row matches the records, or if an
-    /// `InconclusiveCause` explains the mismatch.
+    /// mismatch to `result` and returns the kind of the mismatch. Returns nil if the row matches the records. Also
+    /// returns nil if the mismatch has a known explanation (an `InconclusiveCause`), such as records that retention has
+    /// removed.
     private func addFinding(
         of state: KeyState, key: RowVersion.QualifiedKey, to result: inout TableComparisonResult
     ) -> TableComparisonResult.Finding? {

@@ -23,7 +23,8 @@ package struct TableComparisonResult {
     package internal(set) var tables: [String] = []
     package internal(set) var topics: [String] = []
     package internal(set) var rowCount: Int64 = 0
-    /// The number of rows and records that were not compared, or whose mismatch is not a proven difference.
+    /// The number of rows and records for which the comparison has no result. Either they were not compared, or they
+    /// did not match but the mismatch may have a harmless explanation.
     var skippedCount: Int64 = 0
     /// The first reason why the comparison is not conclusive, or nil if the comparison is conclusive.
     package internal(set) var skipCause: String?

@@ -7,8 +7,9 @@ package import ConnectAPI
 /// record. To find the fields that must change, the repair compares the record of a sample insert event with the record
 /// of a sample delete event.
 extension RecordLayout {
-    /// Returns true if the delete records that `deletion(after:)` builds for a sample row equal the delete records that
-    /// the connector's transforms and converters produce for that row.
+    /// Tests `deletion(after:)` on a sample row. That method builds the records that announce the deletion of a row.
+    /// Returns true if these records equal the records that the connector's transforms and converters produce for the
+    /// same deletion.
     func reproducesSampleDeletion() -> Bool {
         let expected = samples.withOtherRow
         return deletion(after: expected.create).elementsEqual(expected.deletion) {
@@ -16,8 +17,10 @@ extension RecordLayout {
         }
     }
 
-    /// Builds the records that delete a row from the topic, such as a delete event and a tombstone. The records are not
-    /// encoded yet. `last` is the latest record that wrote the row.
+    /// Builds the records that tell the topic's consumers that a database row was deleted, such as a delete event and a
+    /// tombstone. The records are not encoded yet.
+    ///
+    /// - Parameter last: The latest record that contains the row.
     package func deletion(after last: ConnectRecord) -> [ConnectRecord] {
         let write = samples.withOtherMetadata.create.value.value
         let rows = (
@@ -34,9 +37,12 @@ extension RecordLayout {
         }
     }
 
-    /// Converts the record value `target` into the value of a delete record. `change` holds the values of a sample
-    /// insert record and a sample delete record, and this method changes the fields of `target` in which the two
-    /// samples differ. The method adds no field and changes no field's type, because `target` may have an older schema.
+    /// Converts the record value `target` into the value of a delete record. The method changes the fields in which a
+    /// sample delete record differs from a sample insert record. It adds no field and changes no field's type, because
+    /// `target` may have an older schema.
+    ///
+    /// - Parameter change: The values of the sample insert record and of the sample delete record.
+    /// - Parameter rows: The digest of the sample row, and the row that is being deleted.
     private static func applying(
         _ change: (write: Value, delete: Value), to target: Value,
         rows: (sample: ValueDigest, deleted: Value)
@@ -47,8 +53,8 @@ extension RecordLayout {
                 ValueDigest(new) != ValueDigest(written)
             else { continue }
             if ValueDigest(new) == rows.sample {
-                // In the sample delete record, this field holds the old row, like the field `before` of Debezium's
-                // envelope. Set the field to the row that is being deleted.
+                // The record of the sample delete event has the old row in this field, as in Debezium's `before` field.
+                // The new delete record must therefore have the deleted row in the same field.
                 changes[name] = rows.deleted
             } else if new.namedFields != nil {
                 changes[name] = applying((written, new), to: old, rows: rows)

@@ -27,20 +27,24 @@ package struct RecordLayout {
     /// The field values that mark a record as a deletion, such as `__deleted=true`. The list is empty if a delete
     /// record has a null row instead.
     private var deletionMarkers: [DeletionMarker] = []
-    /// True if a repair can build correct delete records with `deletion(after:)`. That method uses the delete records
-    /// of a sample row as a template for other rows. The value is false if data of the sample row would leak into the
-    /// delete records of other rows, for example in a header.
+    /// True if `deletion(after:)` can build correct delete records, which are needed to repair a topic that differs
+    /// from its table.
+    ///
+    /// That method builds the records from a template: the records that the connector produces for the deletion of an
+    /// example row. The value is false if data of the example row would remain in the built records, for example in a
+    /// header.
     package private(set) var canConstructDeletions = false
 
     package var isKeyless: Bool { keylessColumns != nil }
 
-    /// True if the deletion of a row produces no record from which a consumer could apply the deletion. For a table
-    /// without a key, a tombstone does not count, because such a tombstone identifies no row.
+    /// True if the topic's consumers cannot learn that a row was deleted, because the connector writes no usable record
+    /// for the deletion. For a table without a key, a tombstone is not usable, because it identifies no row.
     package var discardsDeletes: Bool {
         isKeyless ? samples.original.delete == nil : samples.original.deletion.isEmpty
     }
 
-    /// Derives the layout of a table's records. Throws a data error if the records cannot be read reliably.
+    /// Determines how to read a table's Kafka records, for example which field holds the row. Throws if the records
+    /// cannot be read reliably.
     ///
     /// - Parameter event: A snapshot event of the table.
     package init(event: ConnectRecord, writesTombstones: Bool, pipeline: some EventPipeline)
@@ -108,8 +112,8 @@ package struct RecordLayout {
         }
     }
 
-    /// Returns an empty index for comparing the table's rows with records as encoded bytes. Returns nil if an encoded
-    /// record cannot be split into the row and the event's metadata.
+    /// Returns an empty `EncodedRowIndex`, which compares the table's rows with the topic's records without decoding
+    /// the records. Returns nil if the row's bytes in an encoded record cannot be separated from the event's metadata.
     ///
     /// - Parameter event: The snapshot event from which this layout was derived.
     package func makeIndex(event: ConnectRecord, pipeline: some EventPipeline, keysMax: Int)
@@ -131,9 +135,9 @@ package struct RecordLayout {
                 EncodedRowIndex.row(in: $0, before: terminator)
             }
         }
-        // The two sample rows differ, so their encoded bytes before `source.version` should differ too. If these bytes
-        // are equal, the converter writes `source.version` before the row, and that field cannot mark the end of the
-        // row.
+        // `rows` holds the encoded bytes before `source.version` for two events with different rows. If the bytes are
+        // equal, the converter must be writing the row after `source.version`. That field then cannot mark the end of
+        // the row.
         return rows[0] == rows[1] ? nil : EncodedRowIndex(terminator: terminator, keysMax: keysMax)
     }
 
@@ -209,8 +213,9 @@ package struct RecordLayout {
         metadataFields = Set(metadata)
     }
 
-    /// Finds the fields that mark a record as a deletion. Such a field has one fixed value in all sample deletes, and
-    /// never has that value in a sample insert, update or snapshot event.
+    /// Finds the fields that mark a record as a deletion, such as `__deleted=true`, by comparing the example records in
+    /// `samples`. Such a field has the same value in all delete records, and never has that value in an insert, update
+    /// or snapshot record.
     private mutating func findDeletionMarkers() {
         guard let delete = samples.original.delete else { return }
         let deletes = [samples.withOtherMetadata.delete, samples.withOtherRow.delete]
@@ -219,8 +224,8 @@ package struct RecordLayout {
             deletes.allSatisfy { $0.map { digest(ofField: name, in: $0) } == ValueDigest(value) }
                 && !writes.contains { digest(ofField: name, in: $0) == ValueDigest(value) }
         }
-        // Prefer metadata fields, such as a copy of the event's `op`, as the fields that mark a deletion. The other
-        // candidate fields may be table columns, which DDL can change.
+        // Several fields may indicate that a record is a deletion. Prefer the metadata fields among them, such as a
+        // copy of the event's `op`. The other fields may be table columns, which DDL can change.
         let operations = markers.filter { metadataFields.contains($0.name) }
         deletionMarkers = (operations.isEmpty ? markers : operations).map(DeletionMarker.init)
     }
@@ -229,7 +234,8 @@ package struct RecordLayout {
     /// does not recognize the record of a delete event as a deletion.
     private func checkSamples() throws(ConnectError) {
         let key = writtenKey(of: samples.snapshot)
-        // In a table without a key, an update has two effects: it deletes the old row and inserts the new row.
+        // The sample snapshot, insert and update records of one row must all write the same key. In a table without a
+        // key, the update yields two changes, because it deletes the old row and inserts the new row.
         guard key != nil, samples.writes.allSatisfy({ writtenKey(of: $0) == key }),
             effects(of: samples.update)?.map(\.key) == (isKeyless ? [key, key] : [key]),
             writtenKey(of: samples.withOtherRow.create) != nil

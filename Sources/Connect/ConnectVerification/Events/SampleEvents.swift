@@ -7,8 +7,8 @@ extension ConnectRecord {
     /// The fields of an event's `source` that are the same in all events of a table.
     private static let constantSourceFields = ["connector", "name", "db", "schema", "table"]
     private static let connectorHeader = "__debezium.context.connectorLogicalName"
-    /// The amount that is added to the timestamps of a sample event to derive a second sample event. The amount exceeds
-    /// one day even in nanoseconds, so the date in the timestamp always changes too.
+    /// The amount that is added to a sample event's timestamps, in order to find out which fields of a record depend on
+    /// the time. The amount is more than one day even if the unit is nanoseconds, so the date always changes too.
     private static let largeIncrement: Int64 = 100_000_000_000_001
 
     var createEvent: ConnectRecord { replacing(["op": .string("c")]) }
@@ -41,7 +41,7 @@ extension ConnectRecord {
         return record
     }
 
-    /// The same event from a connector with another `topic.prefix`.
+    /// A copy of this change event that appears to come from a connector with a different `topic.prefix`.
     var fromOtherConnector: ConnectRecord {
         changingSourceFields(["name"]).changingHeader(Self.connectorHeader)
     }

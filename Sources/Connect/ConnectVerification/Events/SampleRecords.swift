@@ -3,7 +3,7 @@ package import ConnectAPI
 
 /// The transforms and the converters of a connector.
 package protocol EventPipeline {
-    /// Returns an event after the transforms, or nil if a transform drops the event.
+    /// Applies the connector's transforms to `event`. Returns the result, or nil if a transform drops the event.
     func transform(_ event: ConnectRecord) throws(ConnectError) -> ConnectRecord?
 
     /// Returns the encoded value of a record.
@@ -14,14 +14,16 @@ package protocol EventPipeline {
     func encodeAndDecode(_ record: ConnectRecord) throws(ConnectError) -> ConnectRecord
 }
 
-/// The records that a consumer receives for sample changes of one table (decision 0499).
+/// Example records that show what a consumer receives when a row of one table changes (decision 0499). The records are
+/// built by passing synthetic change events through the connector's transforms and converters.
 struct SampleRecords {
     /// The records that a consumer receives when one sample row is inserted and deleted.
     struct Changes {
         let create: ConnectRecord
         /// The record of the delete event, or nil if the transforms drop the event.
         let delete: ConnectRecord?
-        /// The record of the tombstone, or nil if the connector writes no tombstone or the transforms drop it.
+        /// The tombstone that follows the delete event, or nil if the connector writes no tombstone or the transforms
+        /// drop the tombstone.
         let tombstone: ConnectRecord?
 
         var deletion: [ConnectRecord] { [delete, tombstone].compactMap { $0 } }
@@ -30,15 +32,17 @@ struct SampleRecords {
     let snapshot: ConnectRecord
     let update: ConnectRecord
     let original: Changes
-    /// The records for the same sample row, from events with a different time and log position.
+    /// The records for a variant of the sample events. The variant has the same row as `original`, but a different time
+    /// and a different position in the database's log.
     let withOtherMetadata: Changes
     let withOtherRow: Changes
-    /// The records that the sample insert event would produce if the event came from a different connector, database or
-    /// table. The list omits a record if the transforms route that record to a different topic.
+    /// The records for three variants of the sample insert event. Each variant names a different connector, database or
+    /// table as its origin. Comparing these records with the original record shows where a record stores its origin. A
+    /// variant is omitted if the transforms route it to a different topic.
     let otherOrigins: [(part: RecordOrigin.Part, record: ConnectRecord)]
 
-    /// The records of all sample events that write the original sample row: the snapshot event, two inserts and an
-    /// update.
+    /// The records of the four sample events that write the same row to the topic: the snapshot event, the insert, a
+    /// copy of the insert with a different time and log position, and the update.
     var writes: [ConnectRecord] { [snapshot, original.create, withOtherMetadata.create, update] }
 
     /// Derives sample events from `event`, and passes them through the connector's transforms and converters. Throws a
@@ -56,8 +60,8 @@ struct SampleRecords {
             return record
         }
         let (read, updated) = (try transformWrite(event), try transformWrite(event.updateEvent))
-        // Check the record's topic before calling the converters, because a converter could otherwise register a schema
-        // for a topic that does not exist.
+        // Reject a record with an unexpected topic before the converters see the record. A converter might register a
+        // schema for that topic, although the topic may not exist.
         func convert(_ record: ConnectRecord) throws(ConnectError) -> ConnectRecord {
             guard record.topic == read.topic else {
                 throw ConnectError(

@@ -1,11 +1,11 @@
 internal import Bytes
 internal import ConnectAPI
 
-/// The identity of a capture connector, which distinguishes its records from the records of every other connector with
-/// the same `topic.prefix` (decision 0522).
+/// The ID of a change data capture (CDC) connector. The ID distinguishes the connector's records from the records of
+/// other connectors with the same `topic.prefix` (decision 0522).
 ///
-/// The ID forms the first half of the UUID in each event's header `__debezium.context.runId`. The source offset stores
-/// the ID, so the ID stays the same if the database server or its address changes.
+/// Each event carries the ID as the first half of the UUID in the header `__debezium.context.runId`. The connector
+/// stores the ID in its source offset, so the ID stays the same if the database server or its address changes.
 package struct WriterID: Equatable, Sendable {
     package static let headerName = "__debezium.context.runId"
 
@@ -31,8 +31,8 @@ package struct WriterID: Equatable, Sendable {
         text = runID.split(separator: "-").prefix(3).joined(separator: "-")
     }
 
-    /// Returns a value for the header `__debezium.context.runId`. The value is a UUID that consists of this ID and
-    /// `random`.
+    /// Returns a UUID for the header `__debezium.context.runId`. The first half of the UUID is the connector's ID, and
+    /// the second half is `random`.
     package func runID(random: UInt64) -> String {
         "\(text)-\(Self.groups(of: random, lengths: [4, 12]))"
     }

@@ -114,7 +114,7 @@ extension RESTAPI {
             try connectorStatus(name, in: before, restarting: Set(restarting)), status: 202)
     }
 
-    /// Returns the URL of the worker that has last reported the status of a task.
+    /// Returns the URL of the worker that reported the task's most recent status.
     func ownerURL(of job: Job, in current: HerderSnapshot) -> String? {
         current.statuses.jobs[job].map { status in
             "\(worker.cluster?.membership.url.prefix { $0 != ":" } ?? "http")://\(status.workerID)/"

@@ -21,8 +21,10 @@ extension RESTAPI {
     }
 
     /// Returns the herder's latest snapshot if this worker is responsible for verifying the connector. Otherwise throws
-    /// an error that forwards the request. The worker that runs the connector's first task is responsible, because a
-    /// repair needs the task. If the connector has no assigned task, the leader is responsible.
+    /// an error, which makes the REST server forward the request to the responsible worker.
+    ///
+    /// The responsible worker is the worker that runs the connector's first task, because a repair needs that task. If
+    /// the task is not assigned, the leader of the Connect cluster is responsible.
     private func verifierSnapshot(for name: String) throws -> HerderSnapshot {
         let (job, current) = (Job(name, task: 0), try herderSnapshot(with: name))
         if current.assignedJobs.contains(job) { return current }

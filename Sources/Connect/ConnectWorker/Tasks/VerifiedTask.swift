@@ -8,11 +8,12 @@ private import Synchronization
 /// The Kafka records with which a repair corrects one row in a topic, by writing or deleting the row.
 struct Correction {
     var records: [ProducerRecord]
-    /// For a table without a key, the hash of the row. The task uses the hash to drop this correction if the row has
-    /// changed since the repair began.
+    /// The hash of the row, if the table has no key. The capture task uses the hash to detect that the row has changed
+    /// since the repair began. In that case, the task does not write `records`.
     ///
-    /// The hash is nil if the table no longer has the row. The correction then deletes the row from the topic. The task
-    /// never needs to drop that deletion, because the result is correct in any order with a concurrent change.
+    /// The hash is nil if the table no longer has the row, so that `records` deletes the row from the topic. The task
+    /// can always write such a deletion. The result is correct whether the deletion comes before or after a concurrent
+    /// change.
     var rowHash: Int?
 }
 
@@ -32,8 +33,8 @@ final class VerifiedTask: Sendable {
 
     private struct Repair {
         let topics: Set<Identifier>
-        /// The encoded keys of the changes that the task has captured since the repair began. For a change without a
-        /// key, the filter contains the hashes of the old row and the new row.
+        /// The encoded keys of the rows for which the task has captured a change since the repair began. If a changed
+        /// row has no key, the hashes of the old row and the new row are stored instead.
         var changedKeys = KeyFilter()
         /// True if the task has polled a truncate event since the repair began. That event may affect any row.
         var hasSeenTruncateEvent = false

@@ -208,8 +208,9 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         try services.worker.verifiedTasks.add(connection, services)
     }
 
-    /// Publishes the verification states of a capture task's tables. If a repair has written records, this method also
-    /// flushes these records or requests the commit of their transaction.
+    /// Publishes the verification status of each database table that this task captures. A verification compares a
+    /// table with its topic, and can write records that repair the differences. If such records were written, this
+    /// method also waits for their acknowledgement or requests the commit of their transaction.
     private func serveVerifications() throws(ConnectError) {
         guard let (connection, version) = verified else { return }
         let checks = connection.checks
@@ -255,8 +256,9 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             throw error
         }
         services.reportRetryCause(stall)
-        // The task writes queued repair records only after a batch of polled records. If the poll has returned nothing,
-        // create a batch with one empty record, so that the repair records are still written.
+        // A verification can queue records that repair the connector's topics. The task writes these records only after
+        // a batch of polled records. If the poll has returned nothing, create a batch with one empty record, so that
+        // the queued records are still written.
         if records.isEmpty, verified?.task.hasQueuedRecords == true {
             records = [SourceRecord(sourcePartition: [:], sourceOffset: nil, record: nil)]
         }

@@ -4,17 +4,18 @@ internal import ConnectVerification
 internal import Model
 internal import Records
 
-/// One pass that reads captured tables and their topics into a new `TableComparison` of the session
+/// One pass that reads captured tables and their topics, and adds the rows and the records to a new `TableComparison`
 /// (docs/design/capture.md).
 ///
 /// The topics lag behind the tables, so a row may match any record in a *window* of offsets. The window starts at the
-/// topic's end offsets before the table scan, and ends when the connector has delivered every change that the scan may
-/// have seen. Each row passes through the connector's transforms and converters before it is compared with a record.
+/// end offsets that the topic had before the table scan. The window ends when the connector has delivered every change
+/// that the scan may have seen. Each row passes through the connector's transforms and converters before it is compared
+/// with a record.
 final class SourceScan {
-    /// The state of a topic after the scan has read the tables whose events go to that topic.
+    /// What `SourceScan` knows about a topic after reading the tables whose change events go to that topic.
     private struct ScannedTopic {
-        /// The ID of the group in `TableComparison` that consists of this topic and the tables that are written to the
-        /// topic.
+        /// The ID of this topic's group in `TableComparison`. A group consists of one topic and the tables whose change
+        /// events go to that topic.
         let group: Int
         /// The record layout of each table that is written to the topic. Either all these tables have a key, or no
         /// table has a key.
@@ -29,15 +30,16 @@ final class SourceScan {
         /// The keys for which the table and the topic differ, and the keys that could not be compared because their
         /// rows changed during the table scan.
         var keys = KeyFilter()
-        /// For each topic, the index of encoded records that was built by the comparison before the repair. If the
-        /// index shows that a key's record equals its table row, the repair skips that key without decoding the record.
+        /// For each topic, an index of the latest record of each key. The indexes were built when the tables were
+        /// compared with the topics, before the repair. If an index shows that a key's record equals its table row, the
+        /// repair skips that key without decoding the record.
         var indexes: [String: EncodedRowIndex] = [:]
     }
 
     private typealias Sample = (event: ConnectRecord, layout: RecordLayout)
 
-    /// The maximum total number of keys in the `EncodedRowIndex` values of one scan. This number of keys needs about 64
-    /// MiB of memory.
+    /// The maximum number of row keys that one scan keeps in its in-memory indexes (`EncodedRowIndex`). That many keys
+    /// need about 64 MiB of memory.
     private static let indexedKeysMax = 1_500_000
     private static let rowsPerProgressReport: Int64 = 32
     /// How often a background scan checks whether DDL is waiting for the scan's lock.
@@ -46,11 +48,12 @@ final class SourceScan {
     private let session: VerificationSession
     private let reader: any CapturedTableReader
     private let router: TableRouter
-    /// For a scan that is part of a repair, the keys to compare. Such a scan also keeps the encoded records, which the
-    /// repair may have to write. The value is nil for a scan that compares all keys.
+    /// The keys to compare, or nil to compare all keys. The value is set if this scan is part of a repair of the
+    /// topics. Such a scan also keeps the encoded records, because the repair may have to write them.
     private let repair: RepairScope?
     private var topics: [String: ScannedTopic] = [:]
-    /// For each topic, the index with which this scan compares table rows and records as bytes, without decoding them.
+    /// For each topic, an index of the latest record of each key. The scan uses the index to compare table rows with
+    /// records byte by byte, so that equal rows need not be decoded.
     private(set) var indexes: [String: EncodedRowIndex]
     private var rangesBeforeWindow = TopicScanner.OffsetRanges()
     private var positions: [TopicPartition: Offset] = [:]
@@ -74,8 +77,8 @@ final class SourceScan {
 
     // MARK: Tables
 
-    /// Records the current end offsets of the topics, and then reads the tables. A table that cannot be read does not
-    /// affect the tables of other topics.
+    /// Records the current end offsets of the topics, and then reads the tables. If a table cannot be read, the
+    /// comparison is abandoned for all tables that map to the same topic. The remaining tables are still read.
     func readTables(_ tables: [RoutedTable]) throws {
         let tablesByTopic = Dictionary(grouping: tables, by: \.topic)
         rangesBeforeWindow = try session.scanner.offsetRanges(of: tablesByTopic.keys.sorted())
@@ -91,15 +94,18 @@ final class SourceScan {
                     group, because: "\(error)".masking(session.services.secrets))
             }
         }
-        // If no two tables can share a topic, a topic's records need not contain the table's name. `mayMergeTables`
-        // checks only the tables that exist now, but a table that is created later cannot cause a false difference. The
-        // records of such a table come after the end offsets from before the scan, so they count as concurrent changes.
+        // If each table has its own topic, the topic identifies the table, so the records need not contain the table's
+        // name.
+        //
+        // `mayMergeTables` checks only the tables that exist now, which is sufficient. If a table is created later, its
+        // records are written after the scan began. The comparison treats such records as concurrent changes, and not
+        // as differences.
         guard try !router.mayMergeTables() else { return }
         for (name, topic) in topics { topics[name]?.hasOneTable = topic.layouts.count == 1 }
     }
 
-    /// Reads the rows of all tables that are written to one topic, and adds the rows to the comparison. Skips the
-    /// tables if it is already known that the comparison could not prove any difference between them and the topic.
+    /// Reads the rows of all tables that are written to one topic, and adds the rows to the comparison of these tables
+    /// with the topic. Reads no rows if the comparison is already known to be inconclusive (`canFindDifferences`).
     private func readTables(_ tables: [RoutedTable], into group: Int) throws {
         guard let samples = try deriveLayouts(of: tables, in: group) else { return }
         let layouts = samples.map(\.layout)
@@ -157,17 +163,18 @@ final class SourceScan {
         return index.isUsable ? index : nil
     }
 
-    /// Returns the layout of each table's records, or nil if the records of any table cannot be read reliably.
+    /// Returns a sample event and a `RecordLayout` for each table. The layout describes where the table's Kafka records
+    /// store the row, and how they mark a deletion. Returns nil if the records of any table cannot be read reliably.
     private func deriveLayouts(of tables: [RoutedTable], in group: Int) throws -> [Sample]? {
         var samples: [Sample] = []
         for table in tables {
             try session.reportProgress("listing the tables")
-            // Fail if the table's topic could not be determined earlier, even though the table may be readable now.
-            // Otherwise the table could be compared with the wrong topic.
+            // If an earlier step failed to determine the table's topic, throw that error now, even if the table has
+            // become readable since. Continuing could compare the table with the wrong topic.
             if let failure = table.routingFailure { throw failure }
-            // Read the sample event only after the topics' end offsets were fetched. A repair copies the sample event's
-            // metadata into the delete events that it writes, so that metadata must not be older than the records below
-            // these offsets.
+            // Read the sample event only after the topics' end offsets have been fetched. If the topic is repaired
+            // later, the repair writes delete events that reuse the sample event's metadata. With this order, the
+            // delete events do not appear older than the records that the topic already had.
             let event = try reader.sampleEvent(of: table.name)
             do throws(ConnectError) {
                 let layout = try RecordLayout(

@@ -16,7 +16,7 @@ final class SourceVerification {
     private let session: VerificationSession
     private let reader: any CapturedTableReader
     private let router: TableRouter
-    /// The reason why a repair has left differences in a topic, by topic.
+    /// For each topic that a repair could not bring in line with its database table, the reason why.
     private var repairObstacles: [String: String] = [:]
 
     init(_ session: VerificationSession, reader: any CapturedTableReader) {
@@ -126,7 +126,9 @@ final class SourceVerification {
             + "Make the key unique, for example with message.key.columns."
     }
 
-    /// Compares tables with their topics. Returns the results, and the keys that differ or could not be judged.
+    /// Compares tables with their topics. Returns the results, and the row keys that a repair must examine. These are
+    /// the keys whose rows differ from the topic, and the keys that could not be compared because of concurrent
+    /// changes.
     private func compare(_ tables: [RoutedTable]) throws -> (
         [TableComparisonResult], SourceScan.RepairScope
     ) {
@@ -196,9 +198,11 @@ final class SourceVerification {
         return result.hasFindings ? Self.undecided : .equal
     }
 
-    /// Returns true if a comparison has ignored some records only because the topic of another table could not be
-    /// determined, so that the records might belong to that table. The comparison must then be repeated. The next
-    /// attempt may succeed, because the cause is often concurrent DDL.
+    /// Returns true if the comparison has skipped records only because the topic of another table is unknown. The
+    /// skipped records might belong to that other table.
+    ///
+    /// Such a comparison must be repeated. The next attempt may find the other table's topic, because the lookup often
+    /// fails only due to a concurrent DDL statement.
     private func dependsOnFailedRouting(_ result: TableComparisonResult) -> Bool {
         router.isProvisional && result.skipCause == InconclusiveCause.foreignRecord.reason
     }

@@ -5,7 +5,8 @@ internal import ConnectVerification
 struct RoutedTable {
     let description: CapturedTableDescription
     let topic: String
-    /// The error that has prevented the routing of the table. `topic` is then the table's topic before the transforms.
+    /// The error that occurred while determining to which topic the transforms send the table's events, or nil. After
+    /// such an error, `topic` is the topic name before the transforms.
     var routingFailure: ConnectError?
 
     var name: String { description.name }
@@ -25,14 +26,13 @@ final class TableRouter {
         (self.session, self.reader) = (session, reader)
     }
 
-    /// True if a failed query is the only reason to suspect that several tables share a topic. The failure has left the
-    /// topic of some table unknown, while the transforms have not changed the topic of any other table. A later
-    /// verification may prove that each table has its own topic. That verification can then assign a record to its
-    /// table even if the record does not contain the table's name.
+    /// True if a failed query is the only reason to suspect that several tables share a topic. The query has left one
+    /// or more tables without a known topic, but the connector's transforms have not changed the topic name of any
+    /// other table. A later verification may repeat the query and find that each table has its own topic.
     var isProvisional: Bool { hasUnroutedTable && !hasReroutedTable }
 
-    /// Returns the tables that the verification's options select, and all other tables that share a topic with a
-    /// selected table.
+    /// Returns the tables that were selected for verification. The result also includes every other table that shares a
+    /// topic with a selected table.
     func selectedTables() throws -> [RoutedTable] {
         let (tables, options) = (try reader.tables(), session.options)
         let names = Set(tables.map(\.name))
@@ -49,9 +49,11 @@ final class TableRouter {
         return routed.filter { topics.contains($0.topic) }
     }
 
-    /// Returns true if the transforms may change the topic of any table's events, so that several tables could share a
-    /// topic. Call this method after the table scan, so that the result includes the tables that were created since the
-    /// verification began.
+    /// Returns true if the connector's transforms may route a table's events to a different topic, so that several
+    /// tables could share one topic.
+    ///
+    /// Call this method after the verification has read the tables' rows. The result then also covers the tables that
+    /// were created during the verification.
     func mayMergeTables() throws -> Bool {
         guard !session.pipeline.steps.isEmpty else { return false }
         for table in try reader.tables()
@@ -80,10 +82,12 @@ final class TableRouter {
         return RoutedTable(description: table, topic: topic)
     }
 
-    /// Returns the topic of a sample event after the transforms.
+    /// Applies the connector's transforms to a sample event of a table, and returns the topic to which the event is
+    /// routed.
     ///
-    /// This method skips a transform that drops or rejects the sample. The table's other rows may pass that transform,
-    /// and the later transforms then determine the topic of these rows.
+    /// If a transform drops or rejects the sample event, this method ignores that transform and continues with the next
+    /// transform. The reason is that the table's other rows may not be dropped, so the remaining transforms can still
+    /// change their topic.
     private func topic(of event: ConnectRecord) throws(ConnectError) -> String {
         var record = event
         for step in session.pipeline.steps {

@@ -92,19 +92,20 @@ struct TopicRepair {
         }
     }
 
-    /// Queues the records that delete a row that the topic has too often, or that the table no longer has.
+    /// Queues delete events for a row that the table no longer has, or of which the topic has more copies than the
+    /// table.
     ///
-    /// A table without a key can have identical rows. If the topic has too many of them, this method deletes all of
-    /// them and then writes as many as the table has. The result is then also correct for a consumer that has discarded
-    /// the duplicates, or that applies a delete event to all identical rows.
+    /// A table without a key can have identical rows. If the topic has too many copies of a row, this method deletes
+    /// all copies, and then writes as many copies as the table has. This also gives the correct result for a consumer
+    /// that has discarded the duplicates, or that applies one delete event to all identical rows.
     private func deleteSurplusRows(
         _ difference: TableComparison.DifferingKey, with records: [ProducerRecord]
     ) throws {
         let (inTable, inTopic) = (difference.inTable, difference.inTopic)
         var row = inTable.count > 0 ? try Correction(payload: inTable.payload) : nil
         try enqueue(Correction(records: records, rowHash: row?.rowHash), times: inTopic.count)
-        // Write the remaining identical rows to the same partition as the delete events, so that consumers receive the
-        // delete events first.
+        // Write the copies of the row that the table still has. Use the same partition as for the delete events, so
+        // that consumers receive the delete events first.
         row?.records[0].partition = records[0].partition
         try enqueue(row, times: inTable.count)
     }
@@ -151,10 +152,13 @@ extension RecordHeader {
     }
 }
 
-/// The serialization of a `Correction` that has one record. `TableComparison` stores the serialized correction with
-/// each table row and each topic record, so that a repair can write or delete the row later.
+/// The serialization of a `Correction`, which holds the Kafka records that repair one table row in a topic. Only a
+/// correction with a single record is serialized. `TableComparison` stores the serialized corrections while it compares
+/// a table with its topic, so that a repair can apply them later.
 extension Correction {
-    /// Creates the correction that writes `record`, which is the encoded form of the snapshot event `event`.
+    /// Creates a correction that repairs one row in a topic by writing `record`.
+    ///
+    /// - Parameter event: The row's snapshot event, from which `record` was encoded.
     init(_ record: ProducerRecord, for event: ConnectRecord) {
         self.init(records: [record], rowHash: ChangeEventContents.keylessRowHashes(of: event).last)
     }

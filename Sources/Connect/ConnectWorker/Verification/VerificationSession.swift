@@ -50,7 +50,8 @@ final class VerificationSession {
     private(set) var warnings: [String] = []
     private let connector: VerifiedConnectorState
     private let onProgress: (TaskProgress) -> Void
-    /// A function that receives the size of each repair before the repair writes any record.
+    /// A callback that is called before each repair writes its first record. The argument states how many rows the
+    /// repair will write and delete.
     var onRepairPlan: (RepairPlan) -> Void = { _ in }
 
     init(
@@ -177,7 +178,8 @@ final class VerificationSession {
         }
     }
 
-    /// Waits until queries see all transactions that the running task has streamed so far.
+    /// Waits until all transactions that the running task has received from the database's change log are also visible
+    /// to SQL queries.
     func waitUntilStreamIsVisible() throws {
         guard let checks = task?.checks else { return }
         let request = checks.withState { state in
@@ -264,7 +266,7 @@ extension VerificationSession: EventPipeline {
         try encode(record).value
     }
 
-    /// Decodes a record as a consumer would decode it. The headers of the result have the encoded bytes.
+    /// Decodes a record's key and value as a consumer would. The header values are not decoded, and remain raw bytes.
     func decode(_ record: ProducerRecord) throws(ConnectError) -> ConnectRecord {
         let consumed = ConsumerRecord(
             partition: TopicPartition(record.topic, 0), offset: .zero, timestamp: .none,

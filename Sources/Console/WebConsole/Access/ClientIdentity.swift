@@ -12,8 +12,8 @@ final class ClientIdentity: Sendable {
     let registry: RegistryConnection?
     /// The cached cluster state for the health checks. The overview page and the topic pages poll this value.
     let health: CachedValue<ClusterProbe.Outcome>
-    /// The cached cluster state as `martlet doctor` collects it, which also includes each partition's largest
-    /// timestamp.
+    /// The cached cluster state for the checks of `martlet doctor`. Unlike `health`, this state includes the largest
+    /// record timestamp of each partition.
     let doctor: CachedValue<ClusterProbe.Outcome>
 
     init(_ configuration: ClientConfiguration, runtime: ClientRuntime, _ settings: ConsoleSettings)
@@ -34,7 +34,8 @@ final class ClientIdentity: Sendable {
                 credentials?.httpAuthorization
             }
         }
-        // Collecting the cluster state lists all partitions, so the result is cached for longer on a large cluster.
+        // Cache the cluster state for longer on a large cluster, because each refresh requests the metadata of all
+        // partitions. `extraDelay` grows with the number of partitions.
         health = CachedValue(
             maxAge: .seconds(2),
             isCurrent: { outcome, time in SystemClock.monotonic() - time < outcome.extraDelay * 10 }

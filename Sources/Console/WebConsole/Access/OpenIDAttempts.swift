@@ -17,7 +17,8 @@ struct OpenIDAttempts {
 
     /// The secrets of one login.
     struct Attempt: Equatable {
-        /// The value of the browser's cookie, in the form `EXPIRY.RANDOM`.
+        /// The value of the cookie that identifies this login attempt in the user's browser. The value has the form
+        /// `EXPIRY.RANDOM`.
         let ticket: String
         let state: String
         let nonce: String

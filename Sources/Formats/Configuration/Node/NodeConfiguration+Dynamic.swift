@@ -40,8 +40,8 @@ extension NodeConfiguration {
 
     /// Returns the TLS and SASL settings whose values in `resolved` differ from their values in this configuration.
     ///
-    /// - Parameter resolved: The properties that this configuration was parsed from, after their variables were
-    ///   replaced again with the current contents of the secret files.
+    /// - Parameter resolved: The properties from `server.properties`, in which each reference to a secret file has been
+    ///   replaced with the current contents of that file.
     public func renewedSecrets(in resolved: [String: String]) -> [String: String] {
         resolved.filter { name, value in
             let setting = SettingTables.broker(withListenerPrefix: name)?.name ?? ""

@@ -28,14 +28,15 @@ public struct KafkaGuard: Sendable {
 
     public var exists: Bool { fileSystem.exists(path) }
 
-    /// Durably creates the guard directory. The guard contains a file, because some copying tools skip empty
-    /// directories.
+    /// Durably creates the subdirectory that keeps Apache Kafka from starting. The method also puts a file in the
+    /// subdirectory, because some copying tools skip empty directories.
     func create() throws(LogError) {
         try onDisk { () throws(FileError) in
             try fileSystem.createDirectory(path, withParents: false)
             try writeExplanation()
         }
-        // Sync an existing guard too, because the process that created it may have been killed before its sync.
+        // Sync even if the guard directory already existed. The process that created the guard directory may have been
+        // killed before it could sync.
         try syncing { () throws(FileError) in try fileSystem.syncDirectory(directory) }
     }
 
@@ -47,13 +48,14 @@ public struct KafkaGuard: Sendable {
             defer { file.close() }
             try file.write([SharedBytes(utf8: Self.explanation)], at: 0)
         } catch {
-            // Ignore a full disk. The guard directory keeps Kafka from starting even without the explanatory file, so
-            // the node can continue.
+            // Ignore a full disk, because the README file is optional. The directory at `path` keeps Apache Kafka from
+            // starting even if that directory is empty.
             guard error.kind == .noSpace else { throw error }
         }
     }
 
-    /// Removes the guard directory durably, which lets Apache Kafka start. The log directory must be ready for Kafka.
+    /// Durably removes the subdirectory that keeps Apache Kafka from starting. Call this method only when the files in
+    /// the log directory are ready for Kafka.
     package func remove() throws(LogError) {
         try onDisk { () throws(FileError) in try fileSystem.removeTree(path) }
         try syncing { () throws(FileError) in try fileSystem.syncDirectory(directory) }

@@ -10,12 +10,13 @@ public struct LogCheckpointState: Hashable, Sendable {
     public var logStartOffset: Offset
     /// The offset up to which the log was compacted.
     public var cleanedUpTo: Offset
-    /// The offset up to which the log is known to have been durable, from evidence other than the checkpoint files and
-    /// the log's manifest file. An example of such evidence is the log directory's write-ahead journal.
+    /// An offset below which the log's records are known to have been durable. The value comes from an additional
+    /// source, such as the log directory's write-ahead journal. It does not come from the checkpoint files or from the
+    /// log's manifest file.
     public var durableEnd = Offset.zero
-    /// The end offset of the records that this log may have lost. Such a loss occurs if the write-ahead journal has
-    /// lost the records, or if the journal replay could not write the records to the log. The value is zero if the end
-    /// offset is unknown, and nil if no records may be lost.
+    /// The end offset of the records that this log may have lost, or nil if no loss is suspected. The value is zero if
+    /// a loss is suspected but its end offset is unknown. Records can be lost if the write-ahead journal has lost them,
+    /// or if the journal replay could not write them to the log.
     public var lostEnd: Offset?
     /// The log directories whose journals were replayed during this startup. The value is nil if the log is opened
     /// after startup.

@@ -113,7 +113,8 @@ public final class LogDirectory: Sendable {
         public var ignored: [String] = []
         /// The sorted names of the regular files in the log directory.
         public var files: [String] = []
-        /// True if the directory has a `KafkaGuard` subdirectory or a journal.
+        /// True if the directory has a journal, or the subdirectory with which Martlet keeps Apache Kafka from starting
+        /// (see `KafkaGuard`).
         var wasUsedByMartlet = false
         /// True if the directory has a `KafkaGuard` subdirectory, which keeps Apache Kafka from starting. A guard
         /// therefore proves that Kafka has not changed the logs since Martlet wrote the directory's journal.
@@ -171,9 +172,8 @@ public final class LogDirectory: Sendable {
                 recoveryPoint: recoveryPoints[partition] ?? .zero,
                 logStartOffset: logStarts[partition] ?? .zero,
                 cleanedUpTo: cleanerOffsets[partition] ?? .zero)
-            // Martlet adds a checksum to its checkpoint files, so a file without that checksum shows that Apache Kafka
-            // has used this directory. An empty high watermark checkpoint is the exception, and does not prove that
-            // Kafka has run.
+            // Apache Kafka has used this directory if Kafka wrote the recovery point checkpoint, or wrote a high
+            // watermark checkpoint that has entries. Kafka's files lack the checksum that Martlet adds.
             let wasUsedByKafka =
                 wasWrittenByKafka || areHighWatermarksFromKafka && !highWatermarks.isEmpty
             checkpointState.expectsManifest = wasUsedByMartlet && !wasUsedByKafka

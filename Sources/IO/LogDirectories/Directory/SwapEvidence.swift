@@ -11,7 +11,8 @@ public struct SwapEvidence {
     private let deletedLogs: Set<Substring>
     private let deletedPartitions: Set<Substring>
     private let currentPartitions: Set<Substring>
-    /// The current logs, keyed by `<topic>-<n>` as it appears at the start of a deleted log's directory name.
+    /// The current logs, keyed by `<topic>-<partition>`. A long topic name is shortened in the key, exactly as in the
+    /// directory name of a deleted log.
     private let currentLogs: [Substring: [(partition: TopicPartition, path: String)]]
 
     public init(in contents: some Collection<LogDirectory.Contents>) {
@@ -44,9 +45,11 @@ public struct SwapEvidence {
         deletedPartitions.contains(Self.partitionName(Self.nameWithoutSuffix(path)))
     }
 
-    /// Returns the `-delete` logs in `deleted` whose files can be removed. While any log directory is unreadable, a
-    /// `-delete` log is kept unless a readable directory has a current log for its partition. The reason is that a
-    /// future log on the failed disk may have replaced the `-delete` log, which may then be the only readable copy.
+    /// Returns the paths in `deleted` whose files can be removed. Each path is a log with the `-delete` suffix.
+    ///
+    /// While a log directory is unreadable, a `-delete` log may be the only readable copy of its partition, because the
+    /// future log that replaced it may be in the unreadable directory. A `-delete` log is then removable only if a
+    /// readable directory has a current log for the same partition.
     public func removable(_ deleted: [String], areAllDirectoriesReadable: Bool) -> [String] {
         guard !areAllDirectoriesReadable else { return deleted }
         return deleted.filter {
@@ -61,7 +64,7 @@ public struct SwapEvidence {
         return name[..<(name.lastIndex(of: "-") ?? name.endIndex)]
     }
 
-    /// Returns `<topic>-<n>` for a result of `nameWithoutSuffix`.
+    /// Removes the unique ID from a directory name of the form `<topic>-<partition>.<unique ID>`.
     private static func partitionName(_ name: Substring) -> Substring {
         name[..<(name.lastIndex(of: ".") ?? name.endIndex)]
     }

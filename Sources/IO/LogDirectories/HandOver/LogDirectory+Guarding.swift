@@ -10,11 +10,12 @@ extension LogDirectory {
     }
 
     /// Durably creates the `KafkaGuard` subdirectory, which keeps Apache Kafka from starting. Call this method before
-    /// the first change to a log, and while the clean shutdown marker still exists.
+    /// the first change to a log, and before the clean shutdown marker is removed.
     ///
-    /// Once the guard exists, startup treats a missing or corrupt journal as a possible loss of records. That alarm
-    /// would be false if the previous process has stopped cleanly or has run without a journal. In these two cases,
-    /// this method therefore first replaces a missing or corrupt journal with an empty journal.
+    /// If that subdirectory exists and the journal is missing or corrupt, the next startup assumes that records may be
+    /// lost. However, no records depend on the journal if the previous process stopped cleanly or ran without a
+    /// journal. To avoid a false alarm in these two cases, this method first replaces a missing or corrupt journal with
+    /// an empty journal.
     ///
     /// - Parameter salt: A random value for the header of a new journal.
     public func createGuard(salt: @autoclosure () -> UInt32) throws(LogError) {

@@ -82,7 +82,7 @@ public final class Journal: Sendable {
     /// True if `open` has set up the journal's ring buffer in this process.
     public var isOpen: Bool { protected.withLock { $0.state != nil } }
 
-    /// The number of bytes in the ring buffer that the journal has not released yet.
+    /// The number of bytes in the journal's ring buffer that hold synced entries and cannot be overwritten yet.
     public var liveBytes: Int { protected.withLock { $0.state?.liveBytes ?? 0 } }
 
     /// The fraction of the journal's ring buffer that is in use. The fraction includes the written entries that the
@@ -99,11 +99,11 @@ public final class Journal: Sendable {
 
     // MARK: Lifecycle
 
-    /// Discards the journal entries of the previous process, and creates the file if it is missing. The caller must
-    /// have replayed those entries and synced the segments. Blocks on disk I/O.
+    /// Discards the journal entries of the previous process, and creates the journal file if it is missing. The caller
+    /// must have replayed those entries and synced the segments. Blocks on disk I/O.
     ///
-    /// - Parameter capacity: The size of the ring in bytes. If it is too small, the journal stays disabled, and the
-    ///   file has only a header.
+    /// - Parameter capacity: The size in bytes of the ring buffer in the journal file. If the size is too small, the
+    ///   journal stays disabled, and the file has only a header.
     /// - Parameter memoryBytes: The memory budget for the entries that are not durable yet.
     public func open(capacity: Int, memoryBytes: Int, salt: UInt32) throws(LogError) {
         precondition(!isOpen, "a journal must be opened only once")
@@ -118,14 +118,17 @@ public final class Journal: Sendable {
         }
     }
 
-    /// Lets the journal accept entries. `onFailure` must take the log directory offline.
+    /// Starts the journal, which accepts entries from now on.
+    ///
+    /// - Parameter onFailure: Called if the journal has an I/O error. The closure must take the log directory offline.
     public func start(onFailure: @escaping @Sendable (FileError) -> Void) {
         protected.withLock { $0.onFailure = $0.isClosed ? nil : onFailure }
     }
 
-    /// Makes the journal keep all entries that it writes from now on, until a call of `releaseGroups` lets the journal
-    /// discard them. Returns the journal position from which entries are kept, or nil if the journal is not open. Call
-    /// this method before `submit`.
+    /// Makes the journal keep all entries that it writes from now on, until `releaseGroups` is called. (A group
+    /// consists of the entries of one journal write.) Call this method before `submit`.
+    ///
+    /// - Returns: The journal position from which entries are kept, or nil if the journal is not open.
     public func retainGroups() -> Int? { protected.withLock { $0.state?.retainGroups() } }
 
     /// Lets the journal discard the entries before the journal position `position`, or all entries if `position` is
@@ -149,8 +152,8 @@ public final class Journal: Sendable {
         perform(work, on: loop)
     }
 
-    /// Stops the journal and releases its failure handler. Unreleased entries stay in the file, and the next startup
-    /// replays them.
+    /// Stops the journal and drops its failure handler. The entries that the journal has not discarded yet stay in the
+    /// file, and the next startup replays them.
     public func close() {
         let work = protected.withLock { protected in
             (protected.isClosed, protected.onFailure) = (true, nil)
@@ -222,8 +225,8 @@ public final class Journal: Sendable {
         // previous sync.
         if let write = work.write { perform(write, on: loop) }
         for waiter in work.durableCommits {
-            // Calling the completion directly is safe, because this loop runs only in the flusher's callback. The
-            // completion therefore never runs reentrantly inside a call of `submit`.
+            // Calling the completion directly is safe, because this `for` loop runs only in the callback that follows a
+            // disk sync. The completion therefore never runs reentrantly inside a call of `submit`.
             if waiter.loop === loop { waiter.completion(true) } else { post(true, to: waiter) }
         }
         post(false, to: work.failed)

@@ -3,13 +3,15 @@ public import Journaling
 public import Model
 public import Ports
 
-/// The file `martlet.journal` of a log directory: a header in a `ProtectedBlock`, followed by a ring buffer. The ring
-/// holds *groups*, each with the entries of one sync. A group is *live* until the journal releases it. All methods
-/// block on disk I/O.
+/// The write-ahead journal of a log directory, which is stored in the file `martlet.journal`. All methods block on disk
+/// I/O.
+///
+/// The file consists of a header (a `ProtectedBlock`) and a ring buffer of journal entries. The entries that are synced
+/// together form a *group*. A group is *live* until the journal allows its space in the ring buffer to be reused.
 public struct JournalFile: Sendable {
     public static let name = LogDirectory.journalFileName
-    /// The suffix that shows that a log directory has a journal. The broker appends the suffix to the first line of the
-    /// file `.martlet_registration`, in which the broker stores its registration with the controller.
+    /// The text that the broker appends to the first line of the file `.martlet_registration`, to record that the log
+    /// directory has a journal. That file stores the broker's registration with the controller.
     public static let registrationSuffix = " journal"
     private static let version: UInt8 = 0
 
@@ -49,9 +51,9 @@ public struct JournalFile: Sendable {
         ProtectedBlock.decode(bytes).flatMap { JournalHeader(decoding: $0.payload.suffix(from: 1)) }
     }
 
-    /// Returns whether the previous broker process used a journal in `directory`. The broker records this fact after
-    /// its broker epoch in the directory's registration file. Returns nil if that file is missing or has no broker
-    /// epoch.
+    /// Returns whether the previous broker process used a journal in `directory`. The directory's registration file
+    /// contains the broker epoch, followed by a suffix if a journal was used. Returns nil if that file is missing or
+    /// has no broker epoch.
     static func wasUsed(in directory: String, on fileSystem: any FileSystem) throws(LogError)
         -> Bool?
     {
@@ -148,8 +150,9 @@ public struct JournalFile: Sendable {
         return try forEachGroup(under: kept) { _ in hasGroups = true } || hasGroups ? empty : kept
     }
 
-    /// Durably writes the header of an empty journal, and truncates the file after the initialized part of the ring
-    /// buffer. The caller must have replayed the journal's entries and synced the segments.
+    /// Empties the journal by writing and syncing the header `empty`. Then truncates the file, so that only the first
+    /// `empty.initializedBytes` bytes remain after the header. The caller must have replayed the journal's entries and
+    /// synced the segments.
     mutating func reset(to empty: JournalHeader, on fileSystem: any FileSystem) throws(FileError) {
         // Write the header first, because the journal counts as damaged if the file is shorter than the size in its
         // header.

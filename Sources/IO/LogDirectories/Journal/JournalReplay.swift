@@ -19,14 +19,16 @@ public struct JournalReplay: Sendable {
             /// that the entries contain. This is normal after Apache Kafka has used the directory, or after the log was
             /// deleted.
             case noManifest
-            /// The partition log contradicts the journal entries in one of two ways. The log may have been replaced by
-            /// an outdated copy, from before a truncation that preceded the entries. Or the log has different record
-            /// batches at the file positions of the entries.
+            /// The partition log contradicts the journal entries in one of two ways:
+            /// - The log has been truncated fewer times than the entries state, so the log may be an outdated copy.
+            /// - The log has different record batches at the file positions of the entries.
             case conflict
         }
 
-        /// The identity of the partition log. The identity includes a generation, which counts the log's truncations.
-        /// This value has the highest generation among the journal entries that could not be written.
+        /// The identity of the partition log, according to the journal entries that could not be written.
+        ///
+        /// The identity includes a generation, which counts the log's truncations. If the entries have different
+        /// generations, this property holds the highest generation.
         public internal(set) var source: JournalEntry.Source
         public internal(set) var offsets: Range<Offset>
         public let cause: Cause
@@ -45,7 +47,8 @@ public struct JournalReplay: Sendable {
     /// For each partition log, the offset after the last record batch that was replayed from the journal. The key is
     /// the path of the log.
     public private(set) var durableEnds: [String: Offset] = [:]
-    /// The partitions whose segments lacked record batches that the replay has found in the journal.
+    /// The partitions for which the replay has found record batches that were in the journal but missing from the
+    /// segment files.
     public private(set) var restoredLogs: [TopicPartition] = []
     public private(set) var unmatchedLogs: [UnmatchedLog] = []
     /// The segment files that the journal replay has written, and their directories. The caller must sync these paths
@@ -103,7 +106,7 @@ public struct JournalReplay: Sendable {
         unsyncedPaths += log.writtenSegments.map { .file($0) } + [.directory(path)]
     }
 
-    /// Reads the journal again, and calls `body` with each unreleased entry, oldest first.
+    /// Reads the journal again, and calls `body` with each entry that the journal has not discarded yet, oldest first.
     package func forEachEntry(_ body: (JournalEntry) throws(LogError) -> Void) throws(LogError) {
         _ = try JournalFile(in: directory, .read, on: fileSystem)?.forEachGroup {
             group throws(LogError) in

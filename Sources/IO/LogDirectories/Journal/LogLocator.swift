@@ -8,8 +8,8 @@ internal import Ports
 struct LogLocator {
     enum Location {
         case found(path: String, ReplayTarget)
-        /// The journal entry's log no longer exists. The partition has a newer log, whose valid manifest file has a
-        /// different log ID.
+        /// The log to which the journal entry belongs no longer exists. A newer log of the same partition has replaced
+        /// it: the newer log has a valid manifest file with a different log ID.
         case replaced
         case unknown
     }

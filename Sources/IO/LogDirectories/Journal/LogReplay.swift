@@ -109,9 +109,12 @@ struct LogReplay {
         try file.write([batches], at: position)
     }
 
-    /// Returns true if the segment (`present`) and the journal (`batches`) have different valid record batches at the
-    /// same position. A power loss alone cannot cause that difference. The log must have lost the journal's batches and
-    /// then received other appends.
+    /// Returns true if the segment and the journal have different valid record batches at the same file position. A
+    /// power loss alone cannot cause such a conflict. The conflict means that the segment has lost the original
+    /// batches, and that other batches were later appended in their place.
+    ///
+    /// - Parameter present: The bytes that the segment file has now.
+    /// - Parameter batches: The journal's copy of the same part of the segment file.
     private static func hasOtherBatch(_ present: SharedBytes, than batches: SharedBytes) -> Bool {
         var position = 0
         while position < present.count, let expected = validBatch(in: batches, at: position) {

@@ -82,7 +82,7 @@ public struct SetAsideEntry: Hashable, Sendable {
         reason == .strayLog && impact != .noLoss ? nil : configured
     }
 
-    /// Returns true if the entry has been kept for its whole `retention(configured:)`.
+    /// Returns true if the entry's retention time has passed. `retention(configured:)` determines that time.
     public func isExpired(after configured: Duration?, now: Timestamp) -> Bool {
         guard let retention = retention(configured: configured), now >= time else { return false }
         return now.rawValue - time.rawValue >= retention.inMilliseconds

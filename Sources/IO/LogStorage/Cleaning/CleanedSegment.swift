@@ -2,22 +2,24 @@ public import Model
 internal import Ports
 internal import ProducerState
 
-/// The output segment of compacting a group of segments. Its files are swapped into the log with Kafka's suffixes.
+/// The segment that compaction writes to replace a group of segments. As in Kafka, the new files get the suffix
+/// `.cleaned`, then the suffix `.swap`, and then their final names.
 ///
 ///     .cleaned ─ prepareSwap ─▶ .swap ── completeSwap ─▶ final name
 ///         ▲                       │
 ///         └────── abortSwap ──────┘
 ///
-/// On restart, `LogLoader.removeLeftoverFiles` discards a group that has any `.cleaned` file, and completes the swap
-/// of a group whose files are all `.swap`. Each rename that affects this decision is therefore made durable before the
-/// next step:
+/// On restart, `LogLoader.removeLeftoverFiles` discards the new files if any of them has the suffix `.cleaned`. It
+/// completes the swap if all of them have the suffix `.swap`. Each rename that affects this decision is therefore made
+/// durable before the next step:
 ///
-/// - `prepareSwap` makes all `.cleaned` names durable before the first rename to `.swap`, and all `.swap` names before
-///   the log may modify the old files. A restart in between finds a `.cleaned` file, whichever renames were lost.
+/// - `prepareSwap` makes all `.cleaned` names durable before the first rename to `.swap`. A crash that loses some of
+///   the renames therefore leaves a `.cleaned` file. `prepareSwap` then makes all `.swap` names durable before the log
+///   may modify the old files.
 /// - `abortSwap` durably renames the log file back to `.cleaned` before it removes any other file.
-/// - `completeSwap` renames the log file first, as Kafka does. `.swap` indexes next to a log file without that suffix
-///   belong to that log file. This step relies on journaling file systems preserving the order of renames within a
-///   directory.
+/// - `completeSwap` renames the log file before the index files, as Kafka does. If a crash leaves `.swap` index files
+///   next to a log file with its final name, these indexes belong to that log file. This step relies on journaling file
+///   systems preserving the order of renames within a directory.
 public struct CleanedSegment: Sendable {
     private enum Stage: String {
         case cleaned = ".cleaned"

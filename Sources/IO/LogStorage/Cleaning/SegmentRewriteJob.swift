@@ -110,10 +110,10 @@ public final class SegmentRewriteJob: Sendable {
             do throws(LogError) {
                 if case .ready(let group, _) = try outcome.get() {
                     state.isSwapPrepared = true
-                    // The log's manifest file lists the old segments as synced, and must stop doing so before the new
-                    // segment replaces them. The exception is a new segment that only fills in missing records, because
-                    // it changes no synced bytes. The manifest file then stays unchanged, so that a startup after a
-                    // crash still detects the missing records.
+                    // Before the new segment replaces the old segments, record in the log's manifest file that the old
+                    // segments no longer count as synced. Skip this step if the new segment only fills in missing
+                    // records, because no synced bytes change in that case. The unchanged manifest file lets recovery
+                    // still detect the missing records after a crash.
                     if group.producers == nil { try manifest.beginSwap(of: group.offsets) }
                     try group.prepareSwap(on: fileSystem)
                 }

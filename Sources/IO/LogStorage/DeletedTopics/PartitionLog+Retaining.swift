@@ -4,9 +4,9 @@ public import Replication
 
 /// The methods that retain the log of a deleted topic, and restore that log after an undeletion (decision 0154).
 extension PartitionLog {
-    /// Keeps the log of a deleted topic for a later undeletion. Stores the log's offsets in its manifest file, renames
-    /// the directory with the `-delete` suffix, and closes the log. The new name has the topic ID `deletedTopic` as its
-    /// unique ID. This method does not sync, so it may run on an event loop.
+    /// Keeps the log of a deleted topic, so that the topic can be undeleted later. This method stores the log's offsets
+    /// in the manifest file, renames the log's directory, and closes the log. The new directory name contains the topic
+    /// ID `deletedTopic`, and ends in `-delete`. The method does not sync, so it may run on an event loop.
     ///
     /// - Returns: The new path and the offsets, or nil if the log has no files.
     public func renameForRetention(
@@ -14,9 +14,9 @@ extension PartitionLog {
     ) throws(LogError) -> (path: String, state: DeletedLogState)? {
         guard isOnDisk else { return nil }
         var state = DeletedLogState(of: self, highWatermark: highWatermark)
-        // The topic may have been deleted and undeleted before. If a crash interrupted that undeletion, the log was
-        // opened without its checkpointed offsets, and its current offsets may be too low. Keep any higher offsets that
-        // the earlier deletion has stored.
+        // The topic may have been deleted and restored once before. If a crash interrupted that restoration, the log
+        // was opened without its checkpointed offsets, so its current offsets may be too low. The manifest then still
+        // has the offsets from the first deletion. Use these offsets if they are higher.
         if let earlier = local.manifest.head.retained, earlier.logEndOffset == state.logEndOffset {
             state.logStartOffset = max(state.logStartOffset, earlier.logStartOffset)
             state.cleanedUpTo = max(state.cleanedUpTo, earlier.cleanedUpTo)
@@ -30,8 +30,9 @@ extension PartitionLog {
         return try renameForDeletion(deletedTopic.uuid).map { (path: $0, state: state) }
     }
 
-    /// Removes the offsets that `renameForRetention` has stored in the log's manifest file. Call this method after an
-    /// undeletion, once the checkpoint files list the log again.
+    /// Completes the undeletion of this log. When the topic was deleted, `renameForRetention` saved the log's
+    /// checkpointed offsets, such as the recovery point, in the manifest file. This method removes the saved offsets.
+    /// Call it once the checkpoint files list the log again.
     public func endRetention() throws(LogError) {
         guard isOnDisk else { return }
         local.manifest.edit { $0.retained = nil }
@@ -57,9 +58,10 @@ extension PartitionLog {
             try DeletedLogState.read(in: path, on: fileSystem)
         }
         guard state == nil else { return (id, name, state) }
-        // The offsets that were stored at the topic's deletion are missing from the manifest file, for example after a
-        // power failure. Keep the log for an undeletion anyway if its `partition.metadata` file has the same topic ID
-        // as the directory's name.
+        // When a topic is deleted, each log saves its offsets (`DeletedLogState`) in its manifest file. This log lacks
+        // these offsets, for example because of a power failure. Keep the log anyway, so that the topic can be
+        // undeleted. The only condition is that `partition.metadata` and the directory's name contain the same topic
+        // ID.
         do throws(LogError) {
             return try PartitionMetadataFile(in: path, on: fileSystem).read() == id
                 ? (id, name, nil) : nil

@@ -1,7 +1,8 @@
 internal import Model
 internal import Ports
 
-/// The logs of one directory that an `OfflineHandOver` has recovered and closed, with their checkpoint entries.
+/// The logs of one directory that have been recovered and closed to make the directory ready for Apache Kafka (see
+/// `OfflineHandOver`). Also holds the entries of these logs for the checkpoint files.
 struct ClosedLogs {
     private let directory: LogDirectory
     private let contents: LogDirectory.Contents
@@ -35,8 +36,8 @@ struct ClosedLogs {
         guard log.topicID != nil else {
             log.closeWithoutSync()
             unusableLogs.append((name, path))
-            // The topic ID becomes durable with the log's first sync. A missing topic ID is therefore an obstacle only
-            // if the log has been synced before.
+            // The topic ID becomes durable with the log's first sync. A missing topic ID therefore prevents handing the
+            // directory over to Apache Kafka only if the log has been synced before.
             if !contents.wasNeverSynced(name) { obstacles.append(.missingTopicID(name)) }
             return
         }
@@ -86,7 +87,7 @@ struct ClosedLogs {
         }
     }
 
-    /// Durably replaces the checkpoint files with the entries of the closed logs.
+    /// Durably rewrites the checkpoint files, so that they contain the offsets that were recorded for the closed logs.
     func writeCheckpoints() throws(LogError) {
         for kind in OffsetCheckpoint.Kind.allCases {
             var rows = checkpoints[kind] ?? [:]

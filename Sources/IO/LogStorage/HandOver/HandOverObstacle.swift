@@ -10,7 +10,8 @@ public enum HandOverObstacle: Hashable, Sendable, CustomStringConvertible {
     case damagedLog(TopicPartition)
     /// The checkpoint files show that the partition had records, but no readable log directory has the partition's log.
     case missingLog(TopicPartition)
-    /// A synced log has lost its `partition.metadata` file. Kafka would treat the log as a stray log.
+    /// The log has lost its `partition.metadata` file, which an earlier sync had made durable. Without the topic ID in
+    /// that file, Kafka would treat the log as a stray log.
     case missingTopicID(TopicPartition)
     /// The broker did not have this log open, so the broker's shutdown has not made the log's files ready for Apache
     /// Kafka.

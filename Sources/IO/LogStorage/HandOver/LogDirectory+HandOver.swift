@@ -36,7 +36,8 @@ extension LogDirectory {
             }
         }
         guard obstacles.isEmpty else { return obstacles }
-        // Make the removal of any future log durable first, because Kafka can start as soon as the guard is removed.
+        // The loop above may have removed future logs. Make these removals durable now, because Kafka can start as soon
+        // as the guard is removed.
         try syncing { () throws(FileError) in try fileSystem.syncDirectory(path) }
         try kafkaGuard.remove()
         return []

@@ -17,11 +17,11 @@ public import Replication
 /// step, and changes nothing in a directory that is already ready. The procedure never writes the clean shutdown
 /// marker, so that the controller can still detect an earlier crash of the node.
 public struct OfflineHandOver {
-    /// The result for one log directory.
+    /// The result of preparing one log directory for use by Apache Kafka.
     public enum Outcome: Sendable {
         case alreadyReady
-        /// The directory is now ready for Apache Kafka. `accepted` lists the losses of records that the operator has
-        /// accepted with `acceptsLoss`.
+        /// The directory is now ready for Apache Kafka. `accepted` lists the cases of lost records that the operator
+        /// has chosen to tolerate (see `acceptsLoss`).
         case ready(restoredLogCount: Int, accepted: [HandOverObstacle])
         /// The directory is not ready for Apache Kafka, so it keeps the `KafkaGuard` that prevents Kafka from starting.
         /// The journal and the checkpoint files are kept, so that a Martlet broker can repair the logs.
@@ -34,8 +34,8 @@ public struct OfflineHandOver {
     /// True if the node uses tiered storage. A log may then have remote segments that the log's local manifest file
     /// does not list.
     public var adoptsRemoteSegments = false
-    /// A function that receives each ruling of the `RemovalPolicy`. A ruling states whether recovery may remove certain
-    /// records from a log, and whether a copy of these records must be kept.
+    /// A function that is called with each decision of the `RemovalPolicy`. The policy decides whether log recovery may
+    /// remove records from a log, and whether a copy of the removed records must be kept.
     public var reportRemoval: (DecidedRemoval) -> Void = { _ in }
 
     private let directories: [(directory: LogDirectory, id: DirectoryID)]
@@ -62,7 +62,8 @@ public struct OfflineHandOver {
         self.random = random
     }
 
-    /// Runs the procedure, and returns the result of each directory by its path.
+    /// Prepares the log directories for a start of Apache Kafka. Returns the outcome for each directory, keyed by the
+    /// directory's path.
     public mutating func run() -> [String: Outcome] {
         forEachPendingDirectory { run, directory, id throws(LogError) in
             try run.takeOver(directory, id)
@@ -70,8 +71,9 @@ public struct OfflineHandOver {
         forEachPendingDirectory { run, directory, id throws(LogError) in
             try run.replayJournal(of: directory, id)
         }
-        // Promote the complete future logs in all directories before removing any log that a future log has replaced.
-        // The directory name of the replaced log is the only proof that the future log is complete.
+        // When a future log replaces a partition's old log, the old log's directory is first renamed. That new name is
+        // the only proof that the future log is complete. Therefore finish the replacements in all log directories
+        // before removing any old log.
         forEachPendingDirectory { run, directory, _ throws(LogError) in
             try run.completeSwaps(in: directory)
         }
@@ -119,9 +121,11 @@ public struct OfflineHandOver {
         if journal.isReplayed { replayedJournals.insert(id) }
     }
 
-    /// Completes the interrupted replacements of current logs by future logs. A future log becomes the current log if
-    /// two conditions hold: the partition has no current log, and the directory name of the replaced log proves that
-    /// the future log is complete.
+    /// Finishes each interrupted swap, in which a future log was replacing a partition's current log. The future log
+    /// becomes the current log if it is complete and the partition has no current log.
+    ///
+    /// A future log is known to be complete if the swap has already renamed the old log to a `-delete` name that
+    /// contains the future log's unique ID.
     private mutating func completeSwaps(in directory: LogDirectory) throws(LogError) {
         let evidence = SwapEvidence(in: contents.values)
         let complete = (contents[directory.path]?.futures ?? []).filter {
@@ -137,9 +141,11 @@ public struct OfflineHandOver {
         }
     }
 
-    /// Finds the `-delete` logs that were replaced by a log that was rebuilt from the leader. Such a log remains if the
-    /// process stops during the replacement. This method moves these logs into the set-aside store, which keeps removed
+    /// Moves the old logs that interrupted rebuilds have left behind into the set-aside store, which keeps removed
     /// records for an operator.
+    ///
+    /// A rebuild replaces a follower's log with a new copy from the leader. If the process stops during the
+    /// replacement, the old log remains in a directory with the `-delete` suffix.
     private func setAsideRebuiltLogs(in directory: LogDirectory) throws(LogError) {
         let evidence = SwapEvidence(in: contents.values)
         let store = SetAsideStore(in: directory.path, on: directory.fileSystem)

@@ -4,12 +4,12 @@ internal import Ports
 internal import ProducerState
 internal import Records
 
-/// The state machine that replaces missing records by writing another replica's batches to a new segment
+/// The state machine that restores a log's missing records by writing another replica's batches to a new segment
 /// (docs/design/storage.md). The new segment is added to the log in the same way as a compacted segment, so its
 /// transaction index becomes durable together with its batches.
 ///
 /// The task accepts the other replica's batches only if they have a record for every offset. One task writes at most
-/// `segment.bytes`. The log keeps a placeholder segment, which has no files, for the offsets that are still missing.
+/// `segment.bytes`. If offsets are still missing afterwards, the log represents them by a segment that has no files.
 struct MissingRecordsRepairTask: SegmentRewriteTask {
     private enum Phase {
         case awaitingBatches
@@ -33,8 +33,11 @@ struct MissingRecordsRepairTask: SegmentRewriteTask {
     /// The next offset to write.
     private(set) var verifiedUpTo: Offset
 
-    /// - Parameter isCompacted: True if compaction may have removed some of the missing records. Another replica's
-    ///   batches are then rejected, because they could restore deleted keys (docs/design/storage.md).
+    /// Creates a task that restores the missing records that the segment `placeholder` represents.
+    ///
+    /// - Parameter isCompacted: True if compaction may have removed some of the missing records from this log. The task
+    ///   then rejects the batches of other replicas, because these batches could bring back keys that were deleted
+    ///   (docs/design/storage.md).
     init(
         _ placeholder: Segment, logStart: Offset, isCompacted: Bool, epochs: LeaderEpochCache,
         configuration: LogConfiguration
@@ -148,8 +151,9 @@ struct MissingRecordsRepairTask: SegmentRewriteTask {
 }
 
 extension RecordBatchBuilder {
-    /// Builds the batches that take the place of lost records: an abort marker for each of the `transactions`, and one
-    /// empty batch for the other offsets. The batches cover at most as many offsets as fit into one segment.
+    /// Builds the batches that replace the lost records at `offsets`. Each of the `transactions` gets an abort marker,
+    /// which uses one offset. One empty batch covers the remaining offsets. If `offsets` is too large for one segment,
+    /// the batches cover only the first part of the range.
     static func substitutes(
         for offsets: Range<Offset>, aborting transactions: [OpenTransaction],
         of producers: ProducerStateTable,

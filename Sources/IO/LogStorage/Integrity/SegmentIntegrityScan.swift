@@ -52,9 +52,10 @@ public struct SegmentIntegrityScan: Sendable {
     private var transactions: TransactionIndexVerifier
     private var maxTimestamp = Timestamp.none
     let epochs: LeaderEpochCache
-    /// The manifest's description of the segment's batches (`LogSpan`), which the batches must match.
+    /// The runs of batches (`LogSpan`) that the segment must contain, according to the log's manifest file. The scan
+    /// checks the segment's batches against this list.
     let spans: SegmentSpans
-    /// The description (`LogSpan`) that the scan has computed from the batches that it has verified.
+    /// The manifest entries (`LogSpan`) that the scan has computed for the batches that it has verified so far.
     private(set) var computedSpans: SegmentSpans
     /// The start offset of the previously scanned batch. The scan trusts that batch's offsets only once the next batch
     /// is found not to overlap them.

@@ -70,7 +70,8 @@ struct SegmentRepairTask: SegmentRewriteTask {
     /// The last batch read from the local segment, which is not written yet. The repair writes it once the next batch
     /// is found not to overlap its offsets.
     private var held: RecordBatchView?
-    /// The digest of the written batches in those parts of the source segment that have offset gaps (sparse spans).
+    /// A checksum of the base offsets and leader epochs of the batches that the repair has written. It covers only the
+    /// parts of the segment that have offset gaps. `finish` compares it with the checksum in the log's manifest.
     private var sparseDigest: UInt64 = 0
 
     /// - Parameters:
@@ -223,8 +224,8 @@ struct SegmentRepairTask: SegmentRewriteTask {
             self.held = nil
             return nil
         }
-        // If the manifest lists the batches at this file position as having no offset gaps, a base offset above the
-        // expected offset is corrupt, even if the batch overlaps no other batch.
+        // The log's manifest file may state that this part of the segment has no offset gaps. Each batch must then
+        // start exactly where the previous batch ends, so a higher base offset is corrupt.
         let isRaised =
             source.spans.span(at: scanner.position)?.epoch != nil
             && header.baseOffset > held?.nextOffset ?? expected
@@ -321,9 +322,9 @@ struct SegmentRepairTask: SegmentRewriteTask {
     }
 
     private mutating func finish() throws(LogError) -> SegmentRewriteJob.Progress {
-        // A compacted segment has valid offset gaps, so a corrupt base offset can go unnoticed if the offsets still
-        // ascend. Compare the digest of the written batches with the digest in the manifest, so that the repaired
-        // segment does not keep a corrupt base offset.
+        // Verify the offsets of the written batches by comparing their digest with the digest in the log's manifest
+        // file. Checking that the offsets ascend is not enough, because a compacted segment has legitimate offset gaps.
+        // A corrupt base offset could look like such a gap, and would then remain in the repaired segment.
         let claimed = source.spans.all.reduce(UInt64(0)) { sum, span in
             if case .sparse(let digest) = span.kind { sum &+ digest } else { sum }
         }

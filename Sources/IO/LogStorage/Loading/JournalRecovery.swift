@@ -2,8 +2,9 @@ internal import Journaling
 public import Model
 public import Ports
 
-/// The replay of one log directory's journal, together with its consequences for the logs (decision 0346). The broker,
-/// `martlet storage replay-journal` and `martlet migrate check` share this type. All methods block on disk I/O.
+/// Replays the journal of one log directory, and determines which logs may still lack acknowledged records (decision
+/// 0346). The broker, `martlet storage replay-journal` and `martlet migrate check` share this type. All methods block
+/// on disk I/O.
 public struct JournalRecovery: Sendable {
     private let replay: JournalReplay
     private let fileSystem: any FileSystem
@@ -13,7 +14,7 @@ public struct JournalRecovery: Sendable {
     /// The end offset of the journal entries that the replay could not write to a log (see `strandedLogs`). The key is
     /// the path of the log.
     private var strandedEnds: [String: Offset] = [:]
-    /// The logs that have lost their manifest file, and to which the replay has appended journal entries.
+    /// The logs that have no manifest file but that the journal replay has still appended records to.
     private var continuedLogs: [(partition: TopicPartition, log: LastSegmentReplay)] = []
 
     /// Replays the journal of the log directory `directory`.
@@ -57,9 +58,9 @@ public struct JournalRecovery: Sendable {
                 continue
             }
             if log.cause == .noManifest {
-                // A log syncs its topic ID before it writes its first journal entry. If the partition's directory has
-                // no topic ID, the directory therefore belongs to a newer log, and these journal entries are obsolete.
-                // The exception is a partition that had records according to the checkpoint files.
+                // A log syncs its topic ID before it writes its first journal entry. A partition directory without a
+                // topic ID therefore normally belongs to a newer log, so skip these journal entries as obsolete. But do
+                // not draw that conclusion if the checkpoint files show that the partition had records.
                 guard recoveryPoints[name] ?? .zero < end,
                     try topicID(ofLogAt: path).map({ $0 == log.source.topicID }) ?? isCheckpointed,
                     try !ReadOnlyLog(in: path, on: fileSystem).reaches(end)
@@ -70,10 +71,11 @@ public struct JournalRecovery: Sendable {
         }
     }
 
-    /// Replays journal entries into each log that has lost its manifest file but has the same topic ID as the entries.
-    /// Only the entries that were written since the log's last truncation are appended. The replay is safe because
-    /// Apache Kafka cannot have removed the manifest or truncated the log: a `KafkaGuard` has prevented Kafka from
-    /// starting on this log directory.
+    /// Replays journal entries into the logs that have lost their manifest file. A log receives only the entries that
+    /// have its topic ID and that were written after its last truncation.
+    ///
+    /// The replay would be unsafe if Apache Kafka had removed the manifest or truncated the log. That cannot have
+    /// happened, because a `KafkaGuard` has prevented Kafka from starting on this log directory.
     private mutating func continueLogsWithoutManifest() throws(LogError) {
         var logs: [JournalEntry.Source: LastSegmentReplay] = [:]
         for log in replay.unmatchedLogs where log.cause == .noManifest {
@@ -116,8 +118,8 @@ public struct JournalRecovery: Sendable {
         }
     }
 
-    /// True if the journal exists and is undamaged. If the value is false, a log may lack acknowledged records if its
-    /// manifest file shows that the log has used this journal.
+    /// True if the journal exists and is undamaged. Otherwise, each log that has used this journal may lack
+    /// acknowledged records. A log's manifest file shows which journal the log has used.
     public var isReplayed: Bool { !replay.isMissing && !replay.isDamaged }
 
     /// The partitions whose segment files lacked batches that the replay has restored from the journal.

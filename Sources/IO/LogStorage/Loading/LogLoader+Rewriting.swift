@@ -11,11 +11,11 @@ internal import Records
 // Recovery therefore rewrites all bytes that no earlier sync is known to have covered, and the log's first flush syncs
 // these bytes.
 
-/// The writer with which recovery writes a segment's valid batches again, at the same position in the file. It rewrites
-/// only the batches that no successful sync is known to have covered, so that the next sync makes them durable.
+/// The writer that log recovery uses for valid batches that may never have been synced to disk. It writes each such
+/// batch again at the same position in the segment file, so that the next sync makes the batch durable.
 ///
-/// The writer writes the same bytes that the `LogScanner` has verified. A second read could return other bytes, because
-/// the kernel may evict a clean page at any time.
+/// The writer uses the bytes that the `LogScanner` has verified, and does not read the file again. A second read could
+/// return different bytes, because the kernel may evict a clean page from the page cache at any time.
 struct BatchRewriter {
     private let file: any File
     private let provenEnd: Offset
@@ -47,11 +47,13 @@ struct BatchRewriter {
 }
 
 extension LogLoader {
-    /// Rewrites the log's files, other than its segments, whose last sync may have failed. Files that describe only
-    /// offsets below `recoveryPoint` are skipped, because a completed checkpoint has synced them.
+    /// Rewrites the log's auxiliary files, such as the leader epoch checkpoint, because their last sync may have
+    /// failed. The method does not rewrite the segments. It also skips these files:
     ///
-    /// The transaction indexes need no rewrite, because recovery rebuilds their entries above the recovery point. The
-    /// offset index and the time index of the active segment never count as durable.
+    /// - Files that describe only offsets below `recoveryPoint`, because a completed checkpoint has synced them.
+    /// - The transaction indexes, because recovery rebuilds their entries above the recovery point.
+    /// - The offset index and the time index of the active segment, because the log never assumes that they are
+    ///   durable.
     func rewriteUnprovenFiles(_ examined: [Examined], recoveryPoint: Offset) throws(LogError) {
         guard !history.wasCleanShutdown else { return }
         local.manifest.requireRewriteOfHead()
@@ -72,16 +74,17 @@ extension LogLoader {
                 names.append(SegmentFileName(base, .producerSnapshot).description)
             }
             guard item.task.nextSegment != nil else { continue }
-            // These rewritten index files need no sync here. The loader seals this segment again, and the log's first
-            // flush then syncs the segment's indexes.
+            // The two index files need no sync here. The loader later seals this segment again, so the first flush
+            // after the log is opened syncs these files.
             try rewrite(SegmentFileName(base, .offsetIndex).description)
             try rewrite(SegmentFileName(base, .timeIndex).description)
         }
         for name in names { try addToFirstFlush(try rewrite(name)) }
     }
 
-    /// Reads a small file in the log's directory and writes the same bytes back, so that the next sync writes them to
-    /// disk. Returns the open file, or nil if the file is missing or empty.
+    /// Overwrites a small file in the log's directory with its own content. After a failed sync, Linux marks the file's
+    /// cached pages as clean although they may not be on disk. Overwriting makes the pages dirty again, so that the
+    /// next sync writes them. Returns the open file, or nil if the file is missing or empty.
     @discardableResult
     private func rewrite(_ name: String) throws(LogError) -> (any File)? {
         let path = PathName.join(log.directory, name)
@@ -94,7 +97,8 @@ extension LogLoader {
         }
     }
 
-    /// Adds a file to the log's first flush, or syncs the file at once if file descriptors are scarce.
+    /// Registers `file` so that the log's first flush after loading will sync the file. The file stays open until that
+    /// flush. If file descriptors are scarce, this method therefore syncs the file immediately instead.
     private func addToFirstFlush(_ file: (any File)?) throws(LogError) {
         guard let file else { return }
         guard fileSystem.descriptorPressure > .ample else {

@@ -45,17 +45,17 @@ extension LogLoader {
         let offsets = end.flatMap { $0 > point.offset ? point.offset..<$0 : nil }
         let reason: RemovalReason = isLoss ? .corruption : .tornWrite(hasValidBatches: end != nil)
         if !removed.isEmpty || !moved.isEmpty, decideRemoval(of: offsets, reason) {
-            // The removed bytes are saved for an operator, in a file that is named after their first offset. The later
-            // segments are moved into the same directory. Cap the first offset, which may be corrupt, so that the file
-            // cannot get the same name as one of these segments.
+            // Save the truncated bytes for an operator, in a file that is named after the offset `first`. The later
+            // segments are moved into the same directory as that file. `point.offset` may be corrupt, so keep `first`
+            // below the base offsets of these segments to avoid a file name collision.
             let first = max(
                 point.segment,
                 min(point.offset, moved.first.map { $0.baseOffset - 1 } ?? point.offset))
             let tail = log.tail(
                 first..<max(first, end ?? first), copying: removed, of: segment, moving: moved)
             // With `DamagePolicy.keep`, the removed records do not count as lost yet, because this replica can fetch
-            // them again from the leader. If this replica becomes the leader before that fetch, it reports the loss
-            // then.
+            // them again from the leader. The replica reports a loss only if it becomes the leader before it has
+            // fetched them.
             let wasCommitted = policy != .keep && (isLoss || point.offset < committedEnd)
             let destination = try setAside(tail, wasCommitted ? .committed : .possiblyCommitted)
             for segment in moved.reversed() { try log.moveLogFile(of: segment, to: destination) }
@@ -184,7 +184,7 @@ extension LogLoader {
         }
         try syncing { () throws(FileError) in try target.sync() }
         try local.manifest.beginSwap(of: segment.offsets)
-        // The positions in the offset index are about to change.
+        // Remove the offset index, because its byte positions are not valid for the rewritten segment file.
         try log.removeIfPresent(segment.path(.offsetIndex))
         // The new batches may abort transactions, so the transaction index must be rebuilt. Replace the index with a
         // single byte, because the loader rebuilds an index of an invalid size, even after a crash.
@@ -214,8 +214,8 @@ extension LogLoader {
     @discardableResult
     private func setAside(_ tail: LogTail?, _ impact: SetAsideImpact) throws(LogError) -> String? {
         guard let tail, let salvage else { return nil }
-        // The entry's ID must be unique, although logs are recovered in parallel and with the same timestamp. The ID
-        // therefore includes a hash of the partition's name.
+        // Each entry in the set-aside store needs a unique ID. Several logs are recovered in parallel with the same
+        // timestamp, so the ID also includes a hash of the partition's name.
         let name = SharedBytes(utf8: log.partition.description)
         var entry = SetAsideEntry(
             .corruption, of: log.partition, topicID: log.topicID, offsets: tail.offsets, at: now,

@@ -4,7 +4,8 @@ internal import ProducerState
 internal import Records
 internal import Replication
 
-/// The last part of loading: the state that is derived from the remaining segments.
+/// The last step of loading a log, after recovery has decided which segments to keep. This step restores the log's
+/// state, such as its leader epochs and offsets, from these segments.
 extension LogLoader {
     func restoreState(
         _ examined: [Examined], _ evidence: RecoveryEvidence, recoveryPoint: Offset
@@ -31,9 +32,9 @@ extension LogLoader {
             return try log.truncateFully(andStartAt: log.logStartOffset, now: now)
         }
         try restoreOffsets(evidence, recoveryPoint: recoveryPoint)
-        // If Apache Kafka was the last writer of a log, the log has no manifest file. Trust the transaction indexes of
-        // such a log, so that startup need not read the whole log. If the log has a manifest or has lost its manifest,
-        // verify each transaction index for which the manifest has no digest.
+        // Verify each transaction index for which the manifest has no digest. Do so too if the manifest was lost. The
+        // exception is a log that Apache Kafka wrote last, which is not expected to have a manifest. Trust the
+        // transaction indexes of such a log, so that startup need not read the whole log.
         let verifiesUnclaimedIndexes =
             evidence.manifest != nil || log.recoveryReport.manifestDamage != nil
         try restoreProducers(
@@ -73,8 +74,8 @@ extension LogLoader {
         if let start = stored == nil ? .zero : firstRebuilt {
             log.epochs.truncateEnd(at: start)
             for segment in local.segments[local.segmentIndex(for: start)...] {
-                // The epochs that start among missing records cannot be rebuilt from batches, so take them from the
-                // checkpoint file.
+                // If a segment's records are missing, the leader epochs that start in that segment cannot be read from
+                // its batches. Take these epochs from the checkpoint file instead.
                 for entry in before.entries
                 where segment.isMissing && segment.offsets.contains(entry.startOffset)
                     && entry.startOffset < recoveryPoint
@@ -93,10 +94,11 @@ extension LogLoader {
 
     /// Returns true if `epochs`, which come from the leader epoch checkpoint file, contradict the log below `limit`.
     ///
-    /// This method compares the epochs with the manifest. The manifest has no epochs for compacted segments, or for
-    /// segments that recovery accepted without a manifest. If the log has such segments and the checkpoint file has no
-    /// checksum, this method also compares the epochs with batch headers: the headers on both sides of each epoch's
-    /// start offset, and the last headers below `limit`.
+    /// This method compares `epochs` with the leader epochs in the log's manifest file. However, the manifest has no
+    /// epochs for compacted segments, or for segments that were recovered without a manifest.
+    ///
+    /// If the log has such segments and the checkpoint file has no checksum, this method also checks some batch
+    /// headers. It reads the headers around each epoch's start offset, and the last headers below `limit`.
     private func isContradicted(_ epochs: LeaderEpochCache, below limit: Offset) throws(LogError)
         -> Bool
     {
@@ -207,10 +209,10 @@ extension LogLoader {
         guard log.configuration.tracksProducers else { return }
         let findings = Dictionary(
             uniqueKeysWithValues: examined.map { ($0.segment.baseOffset, $0) })
-        // The replay that rebuilds the producer state starts at `replayStart`, after the last offset range whose
-        // records are missing or may be missing. The recovery scan has removed the transaction index entries of all
-        // batches that it read, but the replay restores only the entries from `replayStart` on. Therefore, separately
-        // rebuild the transaction indexes of the segments whose scan began below `replayStart`.
+        // Rebuild the transaction indexes of the segments in which the recovery scan began below `replayStart`. The
+        // scan has removed the index entries of all batches that it read. The replay of the producer state restores
+        // these entries, but only from `replayStart` on. The replay cannot start earlier than the end of the last
+        // offset range whose records may be missing.
         let replayStart = max(
             tailStart, local.segments.last(where: \.isMissing)?.nextOffset ?? .zero,
             log.unconfirmedGaps.last?.upperBound ?? .zero)
@@ -223,9 +225,9 @@ extension LogLoader {
             let entries = try segment.transactionIndex.transactions()
             guard let claims = findings[segment.baseOffset]?.task.claims, claims.end.position > 0
             else {
-                // The manifest has no digest with which to verify this segment's transaction index, for example after a
-                // loss of the manifest or after an interrupted compaction. Only a replay of the batches can then
-                // confirm the index.
+                // The log's manifest file has no digest of this segment's transaction index. This happens, for example,
+                // if the manifest was lost or a compaction was interrupted. The only way to verify the index is then to
+                // replay the batches.
                 return verifiesUnclaimedIndexes && canRebuildIndex(of: segment)
             }
             let claimed = entries.prefix { $0.lastOffset < claims.end.offset }
@@ -264,9 +266,9 @@ extension LogLoader {
                 local.spansChanged()
             }
         }
-        // The manifest's `lastSyncedSegment` may refer to a segment whose file was never created, and which is
-        // therefore gone after the restart. Lower the value to the active segment, because a journal replay would
-        // otherwise ignore the journal entries of the active segment.
+        // The manifest's `lastSyncedSegment` can be higher than the base offset of the active segment. This happens if
+        // it names a segment whose file was never created. Lower the value in that case, because a journal replay would
+        // otherwise ignore the entries for the active segment.
         let isAhead = local.manifest.head.lastSyncedSegment > log.active.baseOffset
         if isAhead { local.manifest.edit { $0.lastSyncedSegment = log.active.baseOffset } }
         try local.storeManifestIfPossible(by: isAhead ? .nextFlush : .nextCheckpoint)

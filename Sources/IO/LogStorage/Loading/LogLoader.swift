@@ -80,8 +80,9 @@ struct LogLoader {
         return nil
     }
 
-    /// Returns true if the log must have had a durable manifest file in the past. `names` lists the files that the
-    /// log's directory contains now.
+    /// Returns true if there is evidence that the log once had a durable manifest file.
+    ///
+    /// - Parameter names: The names of the files that are in the log's directory now.
     private func hadManifest(_ names: [String]) -> Bool {
         guard history.expectsManifest, names.contains(where: { SegmentFileName($0)?.kind == .log })
         else { return false }
@@ -106,8 +107,8 @@ struct LogLoader {
         evidence.policy = policy
         evidence.wasCleanShutdown = history.wasCleanShutdown
         evidence.recoveryPoint = history.recoveryPoint
-        // The manifest's `generation` counts the log's truncations. If the log was ever truncated, the log start offset
-        // in the checkpoint file may be too high, so use only the start offset in the manifest.
+        // Ignore the checkpointed log start offset if the log was ever truncated, because that offset may then be too
+        // high. The manifest's `generation` is the number of truncations.
         let isCheckpointValid = head.generation == 0
         evidence.startOffset = max(
             head.startOffset, isCheckpointValid ? history.logStartOffset : .zero)
@@ -263,8 +264,9 @@ struct LogLoader {
     private func restoreClaims(_ evidence: RecoveryEvidence, _ plan: RecoveryPlan) {
         let (stored, end) = (evidence.manifest, log.active.spans.end)
         log.loss = plan.loss?.merged(with: local.manifest.head.loss) ?? local.manifest.head.loss
-        // An offset gap can be marked for a later comparison with other replicas only if a broker is loading the log at
-        // startup. If the log is opened for any other purpose, its gaps count as valid.
+        // A gap between segments can come from compaction or from a lost segment. Remember such gaps, so that the
+        // broker can later compare them with another replica. If this recovery does not repair segments, skip that
+        // check and assume that no records are missing in the gaps.
         let unconfirmed = salvage?.repairsSegments == true ? plan.unconfirmedOffsets : nil
         local.unconfirmedOffsets = local.manifest.head.unconfirmedOffsets ?? unconfirmed
         // The manifest normally records whether the log uses tiered storage. If the manifest is missing, assume that

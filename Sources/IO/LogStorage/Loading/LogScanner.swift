@@ -3,9 +3,10 @@ internal import Model
 internal import Ports
 internal import Records
 
-/// The verification of one segment during recovery. The scanner reads each batch, rebuilds the index entries and the
-/// manifest's description of the batches (`LogSpan`), and describes what it finds. It never changes the contents of the
-/// segment file: the `RecoveryPlanner` decides what follows.
+/// The scanner that verifies one segment during recovery. The scanner reads each batch and reports any damage. It also
+/// rebuilds the index entries, and the `LogSpan` values that describe the batches in the log's manifest file.
+///
+/// The scanner never changes the contents of the segment file. The `RecoveryPlanner` decides how to handle the damage.
 struct LogScanner {
     private typealias Field = RecordBatchHeader.FieldOffset
     private static let sectorBytes = 512
@@ -28,7 +29,8 @@ struct LogScanner {
     /// A description of the first invalid batch.
     private(set) var firstFault: String?
 
-    /// Creates a scanner that starts where `Segment.resume` has positioned the segment.
+    /// Creates a scanner for the segment's file. The scan starts at the segment's current end in memory. Call
+    /// `Segment.resume` first, which moves that end back to the position at which the scan must start.
     init(
         _ segment: Segment, _ task: SegmentExamination, fileSize: Int, indexInterval: Int,
         checkpointedEpoch: @escaping (Offset) throws(LogError) -> LeaderEpoch?
@@ -41,7 +43,7 @@ struct LogScanner {
         rewriter = BatchRewriter(search.file, provenEnd: task.provenEnd)
     }
 
-    /// The point at which the scan continues.
+    /// The batch boundary in the segment at which the scan continues.
     private var point: LogPoint { segment.end }
 
     mutating func run() throws(LogError) -> SegmentScan {
@@ -103,9 +105,11 @@ struct LogScanner {
         guard try assessEpoch(of: header) == .plausible else { return false }
         guard header.baseOffset > point.offset else { return true }
         guard claim != nil || header.nextOffset <= task.gapEnd else { return false }
-        // If corruption has increased a batch's base offset, the batch seems to follow a valid offset gap, but its
-        // offsets overlap the next batch. Reject the batch in that case. However, if the two batches would overlap even
-        // without the gap, the next batch is corrupt, and this batch is accepted.
+        // This batch follows an offset gap. Either the gap is real, or corruption has increased the batch's base
+        // offset. To tell these cases apart, compare this batch with the next batch:
+        //
+        // - If the batches overlap only because of the gap, this batch is corrupt. Reject this batch.
+        // - If they would overlap even without the gap, the next batch is corrupt. Accept this batch.
         let following = try search.validHeader(at: point.position + header.sizeInBytes)
         let overlapped = consecutiveEnd(of: header)..<header.nextOffset
         return !overlapped.contains(following?.baseOffset ?? header.nextOffset)
@@ -178,9 +182,13 @@ struct LogScanner {
         return try assessInvalidBytes(claim)
     }
 
-    /// Returns a `Fault` for the corrupt range from the scanner's current position to the byte position `position` and
-    /// the offset `offset`. Returns nil if the range would end outside the segment or beyond `claim`. `claim` is the
-    /// run of batches at the scanner's current position that the manifest lists as synced.
+    /// Returns a `Fault` for a corrupt range that starts at the scanner's current position. Returns nil if the range
+    /// would end outside the segment or beyond `claim`.
+    ///
+    /// - Parameter position: The byte position at which the range ends.
+    /// - Parameter offset: The offset at which the range ends.
+    /// - Parameter claim: The consecutive batches that the log's manifest file lists as synced at the scanner's
+    ///   position.
     private func damage(upTo position: Int, _ offset: Offset, _ claim: LocatedSpan?) -> Fault? {
         guard offset > point.offset, isWithinSegment(offset),
             position <= claim?.end.position ?? position,
@@ -190,8 +198,11 @@ struct LogScanner {
             upTo: LogPoint(segment: segment.baseOffset, position: position, offset: offset))
     }
 
-    /// Returns a `Fault` for a corrupt range that extends to the end of `claim`, which is a run of batches that the
-    /// manifest lists as synced. Returns nil if the file ends before `claim` does.
+    /// Returns a `Fault` that marks everything from the scanner's position to the end of `claim` as corrupt. Returns
+    /// nil if `claim` extends beyond the end of the segment file.
+    ///
+    /// - Parameter claim: The consecutive batches that the log's manifest file lists as synced at the scanner's
+    ///   position.
     private func damage(upToEndOf claim: LocatedSpan?) -> Fault? {
         guard let claim, claim.end.position <= search.end else { return nil }
         return damage(upTo: claim.end.position, claim.end.offset, claim)
@@ -231,8 +242,9 @@ struct LogScanner {
             }
             return fault
         }
-        // The log records an offset gap in its manifest file before the batch after the gap is acknowledged. A batch
-        // after an unrecorded gap was therefore never acknowledged, and counts as a torn write.
+        // The log's manifest file does not record the offset gap before this batch. A batch that follows a gap is
+        // acknowledged only after the gap is recorded. This batch was therefore never acknowledged, so treat it as a
+        // torn write.
         if claim == nil, header.baseOffset > point.offset, header.nextOffset > task.gapEnd,
             header.nextOffset <= followingOffset ?? header.nextOffset
         {
@@ -265,9 +277,11 @@ struct LogScanner {
         return .remainder(isTorn ? .tornWrite : .corrupt)
     }
 
-    /// Returns the end offset of the corrupt batch at the current position, if that batch fills the rest of the file.
-    /// In a sealed segment, the result is the base offset of the next segment. In the active segment, the result comes
-    /// from the batch's header. Returns nil if the batch does not fill the file, or if its end offset is unknown.
+    /// Returns the end offset of the corrupt batch at the current position. Returns nil if that batch does not extend
+    /// exactly to the end of the file, or if its end offset is unknown.
+    ///
+    /// In a sealed segment, the end offset is the base offset of the next segment. In the active segment, the end
+    /// offset comes from the batch's header.
     private func endOfLastBatch(_ repair: BatchHeaderRepair, _ patch: BatchHeaderRepair.Patch?)
         throws(LogError) -> Offset?
     {
@@ -298,9 +312,11 @@ struct LogScanner {
         try search.file.readExactly(at: Int64(bytes.lowerBound), count: bytes.count).isZero(from: 0)
     }
 
-    /// Returns true if a torn write can explain why the batch's base offset is too low. A disk sector can end within
-    /// the base offset field, or within the leading zeros of the length field that follows it. If that sector was not
-    /// written, the batch starts with zeros. The batch still passes its CRC check, which does not cover these fields.
+    /// Returns true if a torn write can explain why the batch's base offset is too low.
+    ///
+    /// The first few bytes of a batch can lie at the end of one disk sector, and the rest in the following sectors. If
+    /// only the first sector was not written, the batch starts with zeros, which lowers its base offset. The batch
+    /// still passes its CRC check, because the CRC covers neither the base offset nor the length field.
     private func hasTornBaseOffset(_ header: RecordBatchHeader) throws(LogError) -> Bool {
         let firstPart = point.position..<Self.sectorEnd(after: point.position)
         guard header.baseOffset < point.offset, firstPart.count < RecordBatchHeader.lengthPrefix
@@ -308,9 +324,10 @@ struct LogScanner {
         return try isZeroed(firstPart)
     }
 
-    /// Returns true if the bytes from the start of the invalid batch to `end` include a whole disk sector of zeros. The
-    /// first, partial sector counts too if it includes the batch's length field and has only zeros from the batch's
-    /// start on.
+    /// Returns true if a whole disk sector between the start of the invalid batch and `end` contains only zeros.
+    ///
+    /// The batch may start in the middle of a sector. For that sector, the method checks only the bytes from the start
+    /// of the batch on. It ignores that sector if these bytes do not include the batch's whole length field.
     private func hasZeroedSector(upTo end: Int) throws(LogError) -> Bool {
         var part = point.position..<Self.sectorEnd(after: point.position)
         while part.upperBound <= end {

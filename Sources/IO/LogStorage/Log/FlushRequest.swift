@@ -1,9 +1,12 @@
 public import Model
 public import Ports
 
-/// The set of files to sync before a log's durable offset or recovery point can advance. The log's owner calls
-/// `writeTail` to write the batches that are only in memory, and passes the request to the directory's flusher and then
-/// to `PartitionLog.flushCompleted`.
+/// The set of files to sync before a log's durable offset or recovery point can advance. The log's owner handles the
+/// request in three steps:
+///
+/// 1. It calls `writeTail` to write the batches that are only in memory.
+/// 2. It passes the request to the directory's flusher, which syncs the files.
+/// 3. It passes the request to `PartitionLog.flushCompleted`.
 public struct FlushRequest: Sendable {
     public let partition: TopicPartition
     /// The files to sync, which may have data that is not on disk yet.
@@ -21,7 +24,8 @@ public struct FlushRequest: Sendable {
     let directoryChanges: Int
     let parentChanges: Int
     let epochsChanged: Int
-    /// The last run of batches that the log's manifest file may record as synced after this flush.
+    /// The newest run of batches that this flush makes durable. After the flush, the log's manifest file may record
+    /// that the log is synced up to the end of these batches.
     let lastSpan: LogSpan
     let manifest: ManifestFile.SyncRequest
     let journal: JournalProgress.Counts
@@ -51,7 +55,8 @@ public struct FlushRequest: Sendable {
 /// Tracks the batches of a log whose only durable copy is in the journal.
 struct JournalProgress {
     struct Counts {
-        /// The number of times that the log has prepared batches for the journal (`JournalCommit`).
+        /// The number of `JournalCommit` values that the log has created. Each value passes the log's newly appended
+        /// batches to the journal.
         var commits = 0
         /// The number of failed appends whose bytes were truncated. Until the segment is synced, a power failure can
         /// bring these bytes back.
@@ -59,7 +64,8 @@ struct JournalProgress {
     }
 
     var current = Counts()
-    /// The values that `current` had when the last completed flush was requested.
+    /// The counts of journal commits and undone writes that a completed flush has covered. They are the values that
+    /// `current` had when that flush was requested.
     private(set) var synced = Counts()
     /// The position in the log up to which the journal has made the batches durable. The value is nil if the journal
     /// has made no batch durable since the log's last truncation.
@@ -92,7 +98,8 @@ struct FlushState {
     /// The recent changes of the manifest's start offset. Each element has the sequence number of the manifest write
     /// that stores the change, and the log start offset before the change.
     var logStartChanges: [(write: UInt64, previous: Offset)] = []
-    /// The error of a failed manifest write whose caller could not throw. The log's next checkpoint throws this error.
+    /// The error of a manifest write that failed in a non-throwing method. The error is kept here so that the log's
+    /// next checkpoint can throw it.
     var manifestFailure: LogError?
     /// The number of changes to the partition directory's entry in its parent directory. `parentSynced` is the number
     /// that have been synced.
@@ -135,8 +142,8 @@ struct FlushState {
         waitingForCheckpoint.removeAll { file in request.files.contains { $0 === file } }
     }
 
-    /// Lowers two kinds of offsets to at most `end` after the log was truncated to `end`: the end offset that is stored
-    /// with each unsynced file, and the end offset of the last transaction marker.
+    /// Caps the stored offsets at `end` after the log was truncated to `end`. This affects the end offset of each
+    /// unsynced file and the end offset of the last transaction marker.
     mutating func capEndOffsets(to end: Offset) {
         lastMarkerEnd = min(lastMarkerEnd, end)
         waiting = waiting.map { (min($0.end, end), $0.file) }

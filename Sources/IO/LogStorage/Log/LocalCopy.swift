@@ -4,9 +4,11 @@ internal import Ports
 public import Records
 
 extension RecordBatchHeader {
-    /// Returns true if both batches have the same offsets and the same CRC, and false if the batches have different
-    /// records at the same offset. Returns nil if the batches share no offset, or if compaction has changed a batch,
-    /// because each replica compacts its log at other times.
+    /// Returns true if both batches have the same offsets and the same CRC, and false if they have different records at
+    /// the same offset.
+    ///
+    /// Returns nil if the batches cannot be compared, because they share no offset or because compaction has changed
+    /// either batch. Replicas compact their logs independently, so a difference after compaction proves nothing.
     public func hasSameRecords(as other: RecordBatchHeader) -> Bool? {
         guard hasAllRecords, other.hasAllRecords, baseOffset <= other.lastOffset,
             other.baseOffset <= lastOffset

@@ -20,8 +20,8 @@ public struct LogRecoveryReport: Hashable, Sendable {
     /// A description of the damage in the manifest file, or nil if the file was intact. If a damaged manifest no longer
     /// describes some segments, recovery accepts these segments as they are.
     public var manifestDamage: String?
-    /// The kinds of decisions that the `RecoveryPlanner` has made for this log, such as accepting segments without a
-    /// manifest.
+    /// The kinds of decisions that the `RecoveryPlanner` has made for this log. An example is the decision to accept
+    /// the existing segments although the log has no manifest file.
     public var branches: Set<RecoveryBranch> = []
     /// Corrupt or leftover files that were removed or rebuilt.
     public var repairedFiles: [String] = []

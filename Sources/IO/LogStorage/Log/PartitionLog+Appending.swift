@@ -146,8 +146,9 @@ extension PartitionLog {
                 try write(bytes[written..<written + runBytes], headers[run])
                 written += runBytes
                 try roll(before: header, now: now)
-                // Record the offset gap in the manifest again. The roll may have flushed the log, and the first flush
-                // after a truncation removes the gaps above the log end offset from the manifest.
+                // If the appended batches leave an offset gap, mark that gap as valid in the manifest file again. The
+                // segment roll may have flushed the log, and that flush may have removed the earlier mark. The first
+                // flush after a truncation removes the marks of all gaps above the log end offset.
                 if let endAfterGap { try permitGap(beforeBatchEndingAt: endAfterGap) }
                 run = index..<index
                 runBytes = 0

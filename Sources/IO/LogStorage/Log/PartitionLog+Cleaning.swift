@@ -18,7 +18,8 @@ extension PartitionLog {
         _ rules: CleanerConfig, lastStableOffset: Offset, now: Timestamp
     ) throws(LogError) -> LogToClean? {
         try checkOpen()
-        // Damage may hide an abort marker. Compaction could then keep an aborted record instead of a committed record.
+        // Do not compact a log with corrupt or missing batches, because these batches may include an abort marker.
+        // Compaction could then keep an aborted record, and remove a committed record with the same key.
         guard health.intactEnd == nil else { return nil }
         // Check the oldest segments for damage separately. `health` omits damage below the log start offset, but
         // compaction also reads the batches there.

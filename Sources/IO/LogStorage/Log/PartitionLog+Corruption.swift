@@ -4,12 +4,13 @@ internal import ProducerState
 
 /// Corruption handling in `PartitionLog`: selecting segments to verify and starting repairs.
 extension PartitionLog {
-    /// Returns an integrity scan for the first non-empty segment that starts at or above `offset`. Returns nil unless
-    /// that whole segment lies below `bound`, below the checkpointed recovery point and below the durable offset. The
-    /// active segment is therefore scanned only if it has had no recent appends.
+    /// Returns an integrity scan for the first non-empty segment that starts at or above `offset`.
     ///
-    /// The three upper limits do not apply to a placeholder segment, which stands for missing records, or to a sealed
-    /// segment with known damage.
+    /// Returns nil if that segment extends beyond `bound`, the checkpointed recovery point or the durable offset. For
+    /// example, the active segment is not scanned while it has appends that no checkpoint covers.
+    ///
+    /// Two kinds of sealed segment are scanned regardless of these limits: a segment with known damage, and a
+    /// placeholder for missing records.
     public func scan(from offset: Offset, below bound: Offset) -> SegmentIntegrityScan? {
         let limit = min(bound, minCheckpointedRecoveryPoint, durableOffset)
         let segment = segments.first {
@@ -92,9 +93,12 @@ extension PartitionLog {
                 indexInterval: configuration.indexIntervalBytes, on: fileSystem))
     }
 
-    /// Starts a repair. This method first flushes the log and stores the manifest, for two reasons. The manifest must
-    /// list all missing records. Also, the manifest's synced position must not lie in a segment that the repair
-    /// replaces. Blocks briefly on disk I/O.
+    /// Starts a repair of the log's segments. Blocks briefly on disk I/O.
+    ///
+    /// The method first flushes the log and writes the log's manifest file, for two reasons:
+    /// - The manifest must list all records that the log is missing.
+    /// - The manifest records up to which position the log is synced. That position must not be in a segment that the
+    ///   repair replaces.
     func beginJob(_ task: any SegmentRewriteTask) throws(LogError) -> SegmentRewriteJob {
         try complete(prepareFlush())
         try local.storeManifest(by: .now)

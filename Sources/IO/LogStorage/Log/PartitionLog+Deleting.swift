@@ -34,7 +34,8 @@ extension PartitionLog {
     /// Deletes the oldest segments that exceed `retention.ms` or `retention.bytes` and lie below `highWatermark`. An
     /// expired active segment is rolled first. Returns nil if no segment is deleted.
     ///
-    /// - Parameter isPermitted: Receives the offsets of the expired segments, and returns false to keep them.
+    /// - Parameter isPermitted: A function that is called with the offset range of the expired segments. If the
+    ///   function returns false, the segments are not deleted.
     public func deleteOldSegments(
         highWatermark: Offset, now: Timestamp, isPermitted: (Range<Offset>) -> Bool = { _ in true }
     ) throws(LogError) -> SegmentRemoval? {

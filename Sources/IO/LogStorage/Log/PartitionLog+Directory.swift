@@ -96,8 +96,8 @@ extension PartitionLog {
             // the only way to free space.
             guard error.isNoSpace else { throw error }
         }
-        // Sync the log's directory before it is renamed, because the directory may contain a new segment file. The
-        // log's next background flush can still sync the open files, but cannot find the directory under its old path.
+        // If the log's directory has unsynced changes, such as a new segment file, sync the directory before it is
+        // renamed. The next background flush could not sync the directory, because the flush would use the old path.
         if flushState.journal.hasUnsyncedCommits,
             flushState.directorySynced < flushState.directoryChanges
         {
@@ -119,16 +119,17 @@ extension PartitionLog {
         }
     }
 
-    /// Closes a deleted or replaced log without syncing it, after its directory was renamed. If the log still has
-    /// batches in memory because the disk was too full to write them, the log drops these batches. Otherwise the
-    /// segment file would stay open and keep its disk space in use.
+    /// Closes a deleted or replaced log without syncing it, after its directory was renamed.
+    ///
+    /// The log may still have batches in memory that it could not write because the disk was full. This method drops
+    /// these batches, because keeping them would keep the segment file open and its disk space in use.
     public func closeWithoutSync() {
         active.discardTail()
         closeKeepingTail()
     }
 
-    /// Closes the log without syncing it. If the disk had no space for the in-memory batches, the log keeps them, and
-    /// the next background flush writes them.
+    /// Closes the log without syncing it. Batches that could not be written because the disk is full stay in memory.
+    /// The next background flush writes these batches.
     private func closeKeepingTail() {
         local.manifest.endDeferredWrites()
         if flushState.journal.hasUnsyncedCommits, !isClosed {

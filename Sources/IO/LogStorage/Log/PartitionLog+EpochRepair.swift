@@ -2,12 +2,12 @@ public import Model
 internal import Ports
 internal import Records
 
-/// The methods that handle batches at the end of the log whose leader epoch is higher than the partition's leader epoch
-/// in the cluster metadata (decision 0300).
+/// The methods that handle a suspiciously high leader epoch in the last batches of the log. An epoch is suspicious if
+/// it exceeds the partition's leader epoch in the cluster metadata (decision 0300).
 ///
-/// After a power failure, the manifest may not describe the last batches, so recovery cannot detect that corruption has
-/// increased their leader epoch. However, such a high epoch can also be valid, if the cluster metadata was restored to
-/// an earlier state. An epoch always counts as valid if the manifest or the leader epoch checkpoint listed that epoch
+/// Such an epoch may be corrupt. Log recovery can miss this corruption after a power failure, because the log's
+/// manifest file may not list the last batches yet. The epoch may also be valid, if the cluster metadata was restored
+/// to an earlier state. An epoch always counts as valid if the manifest file or the leader epoch checkpoint listed it
 /// at startup.
 extension PartitionLog {
     /// The maximum number of batches whose epochs are repaired.
@@ -47,8 +47,9 @@ extension PartitionLog {
         return true
     }
 
-    /// Durably removes the manifest's entries for the log's last batches, because these entries include the batches'
-    /// leader epochs. The first of these batches is at the byte position `position` in the segment `first`.
+    /// Durably removes the log's last batches from the log's manifest file. The manifest's entries depend on the
+    /// batches' leader epochs, so the entries become wrong when these epochs change. The removal starts with the batch
+    /// at the byte position `position` in the segment `first`.
     private func forgetSpans(from first: Segment, at position: Int, _ offset: Offset)
         throws(LogError)
     {
@@ -71,15 +72,15 @@ extension PartitionLog {
         return epochs.entries.first { $0.epoch > current && $0.startOffset < logEndOffset }
     }
 
-    /// Returns true if recovery has found this leader epoch only in batch headers, and neither in the manifest nor in
-    /// the leader epoch checkpoint.
+    /// Returns true if the only evidence for this leader epoch is in batch headers. Log recovery has found the epoch
+    /// neither in the log's manifest file nor in the leader epoch checkpoint.
     private func isUnconfirmed(_ entry: LeaderEpochCache.Entry) -> Bool {
         unconfirmedEpochs.contains(entry)
     }
 
-    /// Returns the batches from `offset` on, whose leader epochs are to be repaired. Returns nil if there is no such
-    /// batch. Also returns nil for more than `repairedEpochsMax` batches, because flipped bits cannot explain that many
-    /// wrong epochs.
+    /// Returns the batches from `offset` to the end of the log, so that the caller can repair their leader epochs.
+    /// Returns nil if there are no such batches. Also returns nil if there are more than `repairedEpochsMax` batches,
+    /// because flipped bits cannot explain so many wrong epochs.
     private func lastBatches(
         from offset: Offset
     ) throws(LogError) -> [(segment: Segment, position: Int, header: RecordBatchHeader)]? {

@@ -34,9 +34,10 @@ extension PartitionLog {
         }
         if let failure = flushState.manifestFailure { throw failure }
         local.manifest.checkPresence()
-        // Update the manifest's start offset, with two exceptions. The start offset of the metadata log follows from
-        // its snapshots. A log with unconfirmed gaps may have lost its first segment, and the old start offset in the
-        // manifest is the only evidence of that loss.
+        // Update the start offset in the log's manifest file, except in two cases:
+        // - This is the metadata log, whose snapshots determine its start offset.
+        // - The log has offset gaps that have not been compared with another replica yet. Its first segment may be
+        //   lost, and the old start offset is the only evidence of that loss.
         if partition != .metadata, !needsGapConfirmation {
             local.manifest.edit { $0.startOffset = earliestOffset }
         }
@@ -109,7 +110,8 @@ extension PartitionLog {
         do throws(LogError) {
             try write()
         } catch {
-            // A missing file is not a failure, because a log's directory is renamed shortly before the log is closed.
+            // Ignore a "file not found" error. That error is expected when the log's directory has been renamed, which
+            // happens shortly before the log is closed.
             if !error.isNotFound { flushState.manifestFailure = error }
         }
     }

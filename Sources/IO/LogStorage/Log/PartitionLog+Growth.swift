@@ -1,7 +1,8 @@
 package import Model
 
 extension PartitionLog {
-    /// The shortest period over which `bytesPerSecond` averages, if the log has been open for that long.
+    /// `bytesPerSecond` computes its average over at least this period. If the log has been open for a shorter time,
+    /// the average covers only that time.
     private static let ratePeriodMin = Duration.minutes(30)
 
     /// Returns the recent rate of appends, from the sizes and the creation times of the newest segments.

@@ -6,7 +6,7 @@ public import Ports
 /// The batches that a log has appended since it last made its appends durable. The journal makes these batches durable
 /// by writing and syncing a copy.
 public struct JournalCommit: Sendable {
-    /// The size in bytes of the entries that `PartitionLog.encode` writes for this commit.
+    /// The size in bytes of the journal entries that `PartitionLog.encode` writes for these batches.
     public let encodedSize: Int
     let topicID: TopicID
     let start: LogPoint
@@ -68,7 +68,8 @@ extension PartitionLog {
             generation: flushState.generation)
     }
 
-    /// Writes one journal entry for each segment of `commit`. The log must not have changed since it prepared `commit`.
+    /// Encodes the batches of `commit` as journal entries, with one entry for each segment. The log must not have
+    /// changed since `prepareJournaledCommit()` returned `commit`.
     public func encode(_ commit: JournalCommit, to writer: inout ByteWriter) throws(LogError) {
         let head = local.manifest.head
         let source = JournalEntry.Source(
@@ -121,9 +122,9 @@ extension PartitionLog {
         guard hasUnsyncedCommits else { return nil }
         guard isClosed else {
             var request = prepareFlush()
-            // If records are spread over the partitions by key, all partitions grow at the same rate and write their
-            // buffered index entries at the same time. Sync the index files in this background flush, which is
-            // rate-limited, because the kernel would otherwise write the index files of all partitions in one burst.
+            // Sync the index files as part of this rate-limited background flush. The kernel could otherwise write the
+            // index files of all partitions in one burst, because partitions that grow at the same rate fill their
+            // index buffers at the same time.
             request?.files += active.writeIndexes(forSync: true)
             return request
         }
@@ -143,9 +144,10 @@ extension PartitionLog {
         flushState.journal.durablePoint = nil
     }
 
-    /// The pending write and sync of the manifest file. The caller must perform both after a flush whose request had
-    /// `defersManifestWrite` set. If the caller only wrote the file, the kernel would later write the manifests of all
-    /// logs to disk in one burst. The value is nil if the log is closed.
+    /// The update that records a completed flush in the manifest file, or nil if the log is closed.
+    ///
+    /// If a flush request had `defersManifestWrite` set, the caller must write this update after the flush, and then
+    /// sync the file. Without the sync, the kernel would later write the manifests of all logs to disk in one burst.
     public var manifestUpdate: ManifestUpdate? {
         isOnDisk ? ManifestUpdate(manifest: local.manifest, directory: directory) : nil
     }
@@ -156,9 +158,12 @@ public struct ManifestUpdate: Sendable {
     let manifest: ManifestFile
     let directory: String
 
-    /// Writes the manifest file. The write is skipped if, since the flush, the log has written its manifest itself or
-    /// its directory was renamed. Returns the sync that the caller must then perform, or nil if the manifest is already
-    /// durable. Blocks on disk I/O.
+    /// Writes the manifest file, so that the file records a completed flush of the log. Blocks on disk I/O.
+    ///
+    /// The write is skipped if the log has already written the file after that flush. The write is also skipped if the
+    /// log's directory was renamed after that flush.
+    ///
+    /// - Returns: The sync that the caller must perform next, or nil if the manifest file is already durable.
     public func write() throws(LogError) -> ManifestSync? {
         try manifest.writeDeferredHead()
         return prepareSync()
@@ -180,6 +185,6 @@ public struct ManifestSync: Sendable {
 
     public let paths: [SyncPath]
 
-    /// Records that `paths` were synced.
+    /// Records that the manifest file is durable. Call this method after syncing `paths`.
     public func completed() { manifest.headSynced(request) }
 }

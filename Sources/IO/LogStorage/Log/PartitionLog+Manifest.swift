@@ -80,9 +80,9 @@ extension PartitionLog {
     /// Copies the values of `loss` and `needsRebuild` from `source` to this log, which must be a complete replacement
     /// of `source`. The next flush makes the change durable.
     ///
-    /// - Parameter isRebuilt: True if this log was fetched from the leader instead of copied from `source`. This log
-    ///   then does not have the records that are marked as unreliable in `source`. The manifest stores this value, so
-    ///   that a startup can complete an interrupted replacement of `source`.
+    /// - Parameter isRebuilt: True if this log was fetched from the leader instead of copied from `source`. A rebuilt
+    ///   log matches the leader's log, so it inherits neither `needsRebuild` nor `loss.unreliableOffset`. The manifest
+    ///   stores `isRebuilt`, so that the next startup can finish replacing `source` after an interruption.
     public func inheritHealth(of source: PartitionLog, isRebuilt: Bool) throws(LogError) {
         try setNeedsRebuild(source.needsRebuild && !isRebuilt)
         var inherited = source.loss
@@ -98,15 +98,15 @@ extension PartitionLog {
     /// I/O.
     public func clearUnreliableOffset() throws(LogError) {
         guard loss?.unreliableOffset != nil else { return }
-        // Flush first, so that a truncation that has removed the unreliable records is durable. Otherwise a power
-        // failure could bring these records back after `unreliableOffset` has been cleared.
+        // A truncation may have removed the records from `unreliableOffset` on. Flush first to make that truncation
+        // durable. Otherwise a power failure could bring these records back after `unreliableOffset` has been cleared.
         try complete(prepareFlush())
         loss?.unreliableOffset = nil
         try local.storeWithdrawal(by: .now)
     }
 
-    /// Clears `loss`, because the replica has caught up with its leader or has become the leader. The next flush makes
-    /// the change durable.
+    /// Clears `loss`, the evidence that the log may lack acknowledged records. Call this method when the replica has
+    /// caught up with its leader or has become the leader. The next flush makes the change durable.
     public func clearLoss() throws(LogError) {
         try clearUnreliableOffset()
         guard loss != nil else { return }
@@ -114,8 +114,8 @@ extension PartitionLog {
         if isOnDisk { try local.storeManifestIfPossible(by: .nextFlush) }
     }
 
-    /// Records in the manifest whether the partition has other replicas. Recovery corrects a corrupt batch itself only
-    /// if no other replica can supply an intact copy.
+    /// Records in the manifest whether the partition has other replicas. If it has, log recovery does not try to
+    /// correct a corrupt batch, because another replica can supply an intact copy.
     public func setHasOtherReplicas(_ hasOtherReplicas: Bool) throws(LogError) {
         guard local.manifest.head.hasOtherReplicas != hasOtherReplicas else { return }
         local.manifest.edit { $0.hasOtherReplicas = hasOtherReplicas }
@@ -157,7 +157,8 @@ extension PartitionLog {
             write = try local.storeManifestIfPossible(by: .nextFlush)
         } catch {
             // This error will take the log directory offline. Until then, the replica must not report the new log start
-            // offset as durable, so record the change with a write number that is never synced.
+            // offset as durable. Therefore make the change wait for manifest write number `.max`, which is never
+            // synced.
             flushState.logStartChanges.append((.max, previous))
             throw error
         }
@@ -178,8 +179,9 @@ extension PartitionLog {
 
     // MARK: Offset gaps
 
-    /// Returns true if this log, or a log from which it was copied, is known to be compacted at or above `offset`. The
-    /// result does not depend on the topic's current `cleanup.policy`.
+    /// Returns true if compaction is known to have processed any offset at or above `offset`. The compaction may have
+    /// run on this log, or on another log before this replica copied the batches from there. The result does not depend
+    /// on the topic's current `cleanup.policy`.
     public func isCompacted(from offset: Offset) -> Bool {
         offset < max(cleanedUpTo, local.manifest.head.gapEnd)
             || segments[segmentIndex(for: offset)...].contains { segment in
@@ -189,31 +191,34 @@ extension PartitionLog {
             }
     }
 
-    /// The end offset of the last batch with an offset gap that this replica has copied from another log. The gap lies
-    /// either directly before that batch or inside that batch.
+    /// The offset below which this replica may have copied offset gaps from another log. It is the end offset of the
+    /// last copied batch that contains a gap or directly follows a gap.
     public var copiedGapEnd: Offset { local.manifest.head.gapEnd }
 
     /// True if the log may lack tombstones or transaction markers, because the leader's compaction removed them before
     /// this replica fetched them (decision 0350). Emptying the log clears the value.
     public var needsRebuild: Bool { local.manifest.head.needsRebuild }
 
-    /// Durably sets `needsRebuild`. Blocks briefly on disk I/O.
+    /// Durably records whether this replica must replace its log with a new copy of the leader's log. Blocks briefly on
+    /// disk I/O.
     public func setNeedsRebuild(_ needsRebuild: Bool) throws(LogError) {
         guard self.needsRebuild != needsRebuild else { return }
         local.manifest.edit { $0.needsRebuild = needsRebuild }
-        // On a full disk, this write is skipped. `needsRebuild` is still stored before it is needed, because the
-        // follower writes the manifest again when it appends the batch that follows the compacted offset gap.
+        // If the disk is full, this call does not write the manifest. That is safe, because `needsRebuild` matters only
+        // after the follower has appended the batch that follows the compacted offsets. That append writes the manifest
+        // again.
         if isOnDisk { try local.storeManifestIfPossible(by: .now) }
     }
 
-    /// True if the log has an offset gap, or has batches that this broker has not verified.
+    /// True if the log has an offset gap, or if this broker has not yet verified that all batches have consecutive
+    /// offsets.
     public var mayHaveOffsetGaps: Bool { segments.contains(where: \.mayHaveGaps) }
 
     /// Permits an offset gap before the batch that ends at `end`. Call this before the batch is written.
     ///
-    /// This method marks the gap as valid in the manifest file, and the flush of the batch makes that change durable.
-    /// For a log's first gap, this method syncs the manifest at once, which blocks on disk I/O. That sync guarantees
-    /// that a log whose manifest lists no gap has no valid gap, so recovery can treat any gap in such a log as damage.
+    /// This method marks the gap as valid in the manifest file. Normally, the flush of the batch syncs that file. For a
+    /// log's first gap, this method syncs the file at once, and blocks on disk I/O. Recovery relies on that sync: if
+    /// the manifest lists no gap, recovery treats every gap in the log as damage.
     func permitGap(beforeBatchEndingAt end: Offset) throws(LogError) {
         try ensureFilesExist()
         let previous = local.manifest.head.gapEnd
@@ -226,8 +231,9 @@ extension PartitionLog {
         }
     }
 
-    /// Makes the manifest stop accepting offset gaps above the log end offset, so that recovery does not mistake damage
-    /// in new batches for a valid gap. Call this only after the truncation of the old batches is durable.
+    /// Lowers the offsets up to which recovery treats offset gaps as valid, so that they do not exceed the log end
+    /// offset. Otherwise, recovery could mistake damage in new batches for a valid gap. Call this only after the
+    /// truncation of the old batches is durable.
     func limitGapsToLogEnd() {
         local.manifest.edit { head in
             (head.gapEnd, head.unlistedEnd) = (
@@ -246,8 +252,9 @@ extension PartitionLog {
             base > logEndOffset || !local.manifest.isDurable
                 || head.unlistedEnd >= base && active.size > 0
         else { return }
-        // Sync the active segment's batches before the roll. Recovery accepts every offset gap below the manifest's
-        // `unlistedEnd` as valid, so recovery would not notice if a power failure removed batches below that offset.
+        // Recovery treats every offset gap below `unlistedEnd` as valid. If the active segment lies below that offset,
+        // recovery would therefore not notice that a power failure has removed the segment's last batches. In that
+        // case, sync the segment before the roll.
         if head.unlistedEnd >= base { try complete(prepareFlush()) }
         if base > logEndOffset { local.manifest.edit { $0.unlistedEnd = base } }
         try local.storeManifestIfPossible(by: .now)

@@ -279,8 +279,8 @@ extension PartitionLog {
         guard isOnDisk, !lacksProducerState, let inherited = source.producers,
             producers?.inheritProducers(of: inherited, below: source.logStartOffset) == true
         else { return }
-        // Recovery may rebuild the producer state from the snapshot at the start of the active segment. That snapshot
-        // must therefore include the inherited producers.
+        // Also add the producers from `source` to the producer snapshot at the start of the active segment, because
+        // recovery may rebuild the producer state from that snapshot.
         let base = active.baseOffset
         var table = try producerState(before: active, now: now)
         table.moveEndOffset(at: base)

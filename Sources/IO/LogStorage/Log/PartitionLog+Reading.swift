@@ -72,8 +72,8 @@ extension PartitionLog {
             file: file)
     }
 
-    /// Returns the corruption check for the bytes of `slice`. The slice must have been read in the current iteration of
-    /// the event loop.
+    /// Returns a `ReadCheck`, with which the caller can check the record batches of `slice` for corruption. The slice
+    /// must have been read in the current iteration of the event loop.
     public func readCheck(for slice: LogSlice) -> ReadCheck {
         ReadCheck(
             slice, in: segments[segmentIndex(for: slice.start.segmentBaseOffset)].spans,

@@ -3,9 +3,11 @@ public import Model
 internal import Ports
 internal import Records
 
-/// The methods that append to a log whose leader epoch checkpoint must match its batches even after a crash (decision
-/// 0508). The metadata log needs this guarantee. The `KafkaGuard` subdirectory makes Apache Kafka's startup fail, but
-/// only after Kafka has already opened the metadata log.
+/// The append methods for the metadata log, whose leader epoch checkpoint must match its batches even after a crash
+/// (decision 0508).
+///
+/// The reason is that an operator may start Apache Kafka on the files of a crashed node. `KafkaGuard` makes that
+/// startup fail, but Kafka opens and uses the metadata log before it fails.
 extension PartitionLog {
     /// Like `append(replicated:now:)`, but first rewrites the leader epoch checkpoint file if it lacks the epochs of
     /// the new batches. That file is synced later, with the log's next recovery point checkpoint. A sync in this method

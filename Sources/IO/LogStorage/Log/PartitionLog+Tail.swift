@@ -6,14 +6,16 @@ internal import Ports
 /// The log's *tail*: the newest small batches, which stay in memory until a flush writes them to the segment. The
 /// journal makes these batches durable in the meantime (decision 0509).
 extension PartitionLog {
-    /// True if the active segment's file may lack the newest batches.
+    /// True if the newest batches are buffered in memory, and may not have been written to the active segment's file
+    /// yet.
     public var hasTail: Bool { active.buffered != nil }
 
     /// True if a crash of the process could lose batches, because they are only in memory and the journal has not made
     /// them durable.
     public var hasUncommittedTail: Bool { hasTail && durableOffset < logEndOffset }
 
-    /// True if the owner must flush the log at once, so that its in-memory tail does not reach its size limit.
+    /// True if the log must be flushed at once, so that the batches buffered in memory (the log's tail) do not reach
+    /// their size limit.
     public var hasLargeTail: Bool { active.hasLargeTail }
 
     /// The bytes of the in-memory tail, for external invariant checkers. Each element has whole batches.
@@ -25,16 +27,19 @@ extension PartitionLog {
     /// the batches stay in memory. Blocks on disk I/O.
     public func writeTail() throws(LogError) { try active.writeTail() }
 
-    /// Frees the batches that `request.writeTail` has written, both in this log and in `request`. Call this before the
-    /// sync, so that a slow sync keeps no memory in use.
+    /// Frees the in-memory copies of the batches that `request.writeTail` has written to the segment file. Both this
+    /// log and `request` hold such copies. Call this method before syncing the file, so that the memory is not held
+    /// during a slow sync.
     public func freeWrittenTail(of request: inout FlushRequest) {
         if !request.hasTail { request.tail = nil }
         active.trimTail()
     }
 
-    /// Returns the memory budget `tailBudget` if the batches of an append of `count` bytes may stay in memory. Returns
-    /// nil if the batches must be written at once. That is the case if file descriptors are scarce, or if the batches
-    /// that are not durable yet would become too large for one write to the journal.
+    /// Decides whether an append of `count` bytes may be buffered in memory. Returns the memory budget `tailBudget` if
+    /// so, and nil if the batches must be written at once.
+    ///
+    /// The batches must be written at once if file descriptors are scarce. They must also be written at once if the
+    /// log's data that is not yet durable would become too large for one write to the journal.
     func tailBudget(forAppending count: Int) -> TailBudget? {
         guard let tailBudget, fileSystem.descriptorPressure == .ample else { return nil }
         let (committed, segment) = (committedPoint, active)

@@ -63,8 +63,10 @@ public struct StoredProducerSnapshot: Sendable {
     let offset: Offset
     let expiration: Duration
 
-    /// Returns the snapshot without its expired producers, or nil if the file is missing, unreadable or corrupt. Blocks
-    /// on disk I/O. After a nil result, `PartitionLog.uploadSource` reports the failure or rebuilds the snapshot.
+    /// Reads the producer snapshot file, and returns its contents without the expired producers. Blocks on disk I/O.
+    ///
+    /// Returns nil if the file is missing, unreadable or corrupt. `PartitionLog.uploadSource` then reports the failure
+    /// or rebuilds the snapshot.
     public func read(now: Timestamp) -> SharedBytes? {
         do {
             guard let bytes = try AtomicFile(fileSystem: fileSystem, path: path).read() else {
@@ -197,12 +199,13 @@ extension PartitionLog {
         }
     }
 
-    /// Records durably that the log may begin before its first local segment. Blocks briefly on disk I/O, once per log.
+    /// Durably marks the log as tiered, which means that its oldest records may exist only in remote storage. Blocks
+    /// briefly on disk I/O, unless the log is already marked.
     public func markTiered() throws(LogError) {
         guard !isTiered else { return }
         try ensureFilesExist()
-        // Store the current start offset together with the flag. For a tiered log, recovery uses the manifest's start
-        // offset as it is, and does not advance that offset to the first local segment.
+        // Store the current start offset in the same manifest write as `isTiered`. Once `isTiered` is set, recovery
+        // trusts the stored start offset, and no longer advances it to the first local segment.
         local.manifest.edit { ($0.isTiered, $0.startOffset) = (true, earliestOffset) }
         do throws(LogError) {
             try local.storeManifest(by: .now)

@@ -30,8 +30,9 @@ extension PartitionLog {
             var table = try producerState(before: segment, from: earlier, now: now)
             let aborted = try replay(segment, into: &table)
             earlier = table
-            // Update the manifest's digests of the aborted transactions only for an intact segment. For a damaged
-            // segment, the old digests make the next startup see a mismatch and find the damage again.
+            // The log's manifest file stores hashes of each segment's aborted transactions. Update these hashes only if
+            // the segment is intact. A damaged segment keeps its old hashes, so that the next startup sees a mismatch
+            // and detects the damage again.
             if segment.damage.isEmpty { segment.spans.setAborted(aborted) }
             if isValid, try segment.transactionIndex.transactions() == aborted { continue }
             try segment.transactionIndex.replace(with: aborted)

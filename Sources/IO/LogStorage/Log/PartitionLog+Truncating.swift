@@ -3,31 +3,35 @@ internal import Ports
 internal import ProducerState
 internal import Records
 
-/// Truncation of the end of the log, for a follower that has diverged from the leader or a log replaced by a snapshot.
+/// The methods that truncate the end of the log. A log is truncated when a follower has diverged from the leader, or
+/// when a snapshot replaces the log.
 ///
-/// Truncation lowers the recovery point. Until the lower value is checkpointed, recovery would skip batches appended
-/// after the truncation. The owner must therefore write the checkpoint before the next append
-/// (`isRecoveryPointLowered`). Partitions that are truncated together share one write.
+/// Truncation lowers the recovery point. The caller must write the lower recovery point to the checkpoint file before
+/// the next append (`isRecoveryPointLowered`). Otherwise, recovery after a crash would start at the old recovery point,
+/// and would not check the new batches below that point. One checkpoint write covers all partitions that are truncated
+/// together.
 ///
-/// Before any segment changes, the manifest file stops listing the removed batches as synced. The manifest also records
-/// that the checkpointed recovery point is stale, because startup would otherwise conclude that the broker has lost
-/// synced data.
+/// Before the truncation changes any segment, it updates the manifest file, which lists the log's synced batches. The
+/// update removes the truncated batches from that list, and marks the checkpointed recovery point as outdated. Without
+/// this update, the next startup would conclude that the broker has lost synced data.
 extension PartitionLog {
-    /// Prepares a truncation to `offset` by updating the manifest file, so that the file no longer lists the batches
-    /// from `offset` on as synced. The caller must then sync the manifest. If the log stays unchanged until that sync
-    /// has completed, `truncate` need not sync the manifest again. Before calling this method, the caller should
-    /// perform the flush that `prepareWriteBack` returns. Otherwise this method syncs the segments on the calling
-    /// thread.
+    /// Prepares a truncation to `offset`, without removing any records. This method updates the manifest file, so that
+    /// the file no longer lists the batches from `offset` on as synced. The caller should follow these steps:
     ///
-    /// This method removes no records. If no truncation follows, the next flush lists the batches in the manifest
-    /// again.
+    /// 1. Perform the flush that `prepareWriteBack` returns. Without that flush, this method syncs the segments on the
+    /// calling thread.
+    /// 2. Call this method, and perform the manifest sync that it returns.
+    /// 3. Call `truncate`. If the log has stayed unchanged during the manifest sync, `truncate` does not need to sync
+    /// the manifest again.
+    ///
+    /// If the caller never truncates the log, the next flush lists the batches in the manifest again.
     ///
     /// - Returns: The manifest sync that the caller must perform, or nil if `truncate` has to do all the work.
     public func prepareTruncation(to offset: Offset) throws(LogError) -> ManifestSync? {
         guard isOnDisk, offset < logEndOffset, offset >= segments[0].baseOffset else { return nil }
         let span = try remainingSpans(afterTruncatingTo: offset).spans.last
-        // Skip the preparation if it would lower the log start offset in the manifest. If no truncation followed, the
-        // lower start offset would make deleted records visible again.
+        // Do not prepare the truncation if that would lower the log start offset in the manifest file. The caller might
+        // never truncate the log, and the lower start offset would then make deleted records visible again.
         guard span.end.offset >= logStartOffset else { return nil }
         try endCleaning()
         try withdrawClaims(after: span, lowersStart: true, by: .nextFlush)
@@ -35,8 +39,10 @@ extension PartitionLog {
         return ManifestUpdate(manifest: local.manifest, directory: directory).prepareSync()
     }
 
-    /// Returns the point at which a truncation to `offset` ends the log, and the manifest's description of the batches
-    /// that remain in that segment.
+    /// Computes the result of a truncation to `offset`, without truncating the log.
+    ///
+    /// - Returns: The new end of the log, and the manifest's description of the batches that would remain in the
+    ///   segment that contains `offset`.
     private func remainingSpans(afterTruncatingTo offset: Offset) throws(LogError) -> (
         point: LogPoint, spans: SegmentSpans
     ) {
@@ -48,13 +54,14 @@ extension PartitionLog {
     }
 
     /// Removes all records at and above `offset`. If `offset` is inside a batch, the whole batch is removed. If
-    /// `offset` is among missing records or follows an offset gap, the log ends with the preceding batch.
+    /// `offset` is in a range of missing records or directly after an offset gap, the log ends with the last batch
+    /// before that range or gap.
     ///
     /// Returns true if any records were removed. Blocks briefly on disk I/O.
     ///
-    /// - Parameter destination: The directory in which a completed `SetAsideCopyTask` for `tail(from: offset)` keeps
-    ///   the removed records for an operator. Segments that are removed completely are moved there instead of being
-    ///   deleted.
+    /// - Parameter destination: The directory that keeps the removed records for an operator. Segments that are removed
+    ///   completely are moved there instead of being deleted. A `SetAsideCopyTask` for `tail(from: offset)` must
+    ///   already have completed in this directory.
     @discardableResult
     public func truncate(
         to offset: Offset, now: Timestamp, movingSegmentsTo destination: String? = nil
@@ -111,8 +118,8 @@ extension PartitionLog {
         try endCleaning()
         try completePendingRenames()
         let wasOnDisk = isOnDisk
-        // Remove the old segments before the manifest gets the new start offset. A crash then leaves either a prefix of
-        // the old log, or the new empty log.
+        // Remove the old segments before writing the new start offset to the log's manifest file. A crash then leaves
+        // either a prefix of the old log, or the new empty log.
         if segments.contains(where: \.isOnDisk) {
             try withdrawClaims(after: LogSpan(emptyAt: segments[0].baseOffset), lowersStart: false)
             for old in segments.reversed() where old.isOnDisk {

@@ -13,8 +13,8 @@ extension PartitionLog {
     var unconfirmedGaps: [Range<Offset>] {
         guard let offsets = local.unconfirmedOffsets else { return [] }
         var gaps: [Range<Offset>] = []
-        // The gap before the first segment no longer counts once retention or DeleteRecords has advanced the log start
-        // offset past it.
+        // Include the gap before the first segment, unless retention or DeleteRecords has advanced the log start offset
+        // past that gap.
         let first = segments[0].baseOffset
         if remoteStartOffset == nil, logStartOffset == first, offsets.lowerBound < first,
             first <= offsets.upperBound, local.manifest.head.startOffset < first
@@ -31,16 +31,18 @@ extension PartitionLog {
         return gaps
     }
 
-    /// Records that all unconfirmed offset gaps of the log are valid, so that they no longer count as possibly lost
-    /// segments.
+    /// Records that no segments were lost in the log's offset gaps. The log then stops reporting these gaps in
+    /// `unconfirmedGaps`.
     public func confirmGaps() throws(LogError) {
         guard needsGapConfirmation else { return }
         local.unconfirmedOffsets = nil
         if isOnDisk { try local.storeManifestIfPossible(by: .nextCheckpoint) }
     }
 
-    /// Marks an unconfirmed offset gap as missing records, because another replica has records in that gap. The gap is
-    /// identified by its end, which must equal the end of `offsets`. Does nothing if the log no longer has that gap.
+    /// Records that an offset gap between segments is a real loss of records. Call this method if another replica has
+    /// records in one of the `unconfirmedGaps`, which are the gaps that log recovery could not explain.
+    ///
+    /// The method marks the gap that ends at `offsets.upperBound`, and does nothing if the log no longer has that gap.
     /// Blocks on disk I/O.
     public func markMissing(_ offsets: Range<Offset>, now: Timestamp) throws(LogError) {
         try checkOpen()

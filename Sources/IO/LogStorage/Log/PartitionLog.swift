@@ -17,9 +17,9 @@ internal import Records
 /// - `durableOffset`: the batches below it survive a power failure.
 /// - `logEndOffset`: the next offset to write.
 ///
-/// Writes use group commit. `append` writes to the page cache, or keeps small batches in the active segment's in-memory
-/// tail. `prepareFlush` returns the tail to write and the files to sync, the owner does that on other threads, and
-/// `flushCompleted` advances the durable offset.
+/// Writes use group commit. `append` writes to the page cache, or buffers small batches in memory. `prepareFlush`
+/// returns the buffered batches and the files that need a sync. The owner writes these batches and syncs these files on
+/// other threads. It then calls `flushCompleted`, which advances the durable offset.
 ///
 /// The directory and its files are created lazily by the first append.
 public final class PartitionLog {
@@ -63,7 +63,8 @@ public final class PartitionLog {
 
     /// A summary of what was found and repaired while the log was opened.
     public internal(set) var recoveryReport = LogRecoveryReport()
-    /// The recovery points that the checkpoint file may contain, as reported by the log's owner.
+    /// The lower and upper bounds of the recovery point that the checkpoint file currently stores for this log. The
+    /// bounds differ if the exact value is unknown, for example while the file is being written.
     private var checkpointedRecoveryPoints = Offset.zero...Offset.zero
     /// The offset below which the log has been compacted. It is the value for the cleaner checkpoint.
     public internal(set) var cleanedUpTo = Offset.zero
@@ -157,11 +158,11 @@ public final class PartitionLog {
     /// Returns the leader epoch of the record at `offset`, or nil if it is not known.
     public func epoch(at offset: Offset) -> LeaderEpoch? { epochs.epoch(at: offset) }
 
-    /// The highest recovery point that the checkpoint file may contain.
+    /// An upper bound for the recovery point that the checkpoint file currently stores for this log.
     public var maxCheckpointedRecoveryPoint: Offset { checkpointedRecoveryPoints.upperBound }
 
-    /// The lowest recovery point that the checkpoint file may contain. Log recovery never verifies the segments below
-    /// this offset.
+    /// A lower bound for the recovery point that the checkpoint file currently stores for this log. Log recovery never
+    /// verifies the segments below this offset.
     public var minCheckpointedRecoveryPoint: Offset { checkpointedRecoveryPoints.lowerBound }
 
     /// True if a truncation lowered the recovery point below the checkpointed value. The owner must then write the

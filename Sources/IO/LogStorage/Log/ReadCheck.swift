@@ -2,15 +2,16 @@ public import Bytes
 public import Model
 internal import Records
 
-/// The check for corruption in those batches of a fetch response that are read from disk. Any thread can run the check.
+/// A corruption check for the record batches that a fetch reads from disk. Any thread can run the check.
 ///
-/// The check may receive the response's bytes in several parts. It therefore verifies each base offset only against the
-/// end offset of the preceding batch and the end offset of the response. `PartitionLog.read` has already verified the
-/// offset of the first batch. That method has also verified any batches with offset gaps against the manifest's
-/// digests.
+/// The check may receive the fetch response in several parts, so it cannot verify the absolute offset of a batch. It
+/// verifies only that each batch follows the preceding batch, and does not pass the response's end offset.
+/// `PartitionLog.read` has already verified the offset of the first batch. That method has also compared any batches
+/// that have offset gaps with the hashes in the log's manifest file.
 public struct ReadCheck: Sendable {
     public enum Outcome: Hashable, Sendable {
-        /// The complete batches are valid. The value is their total size in bytes.
+        /// All batches are valid, ignoring a partial batch at the end. The value is the total size in bytes of the
+        /// valid batches.
         case valid(Int)
         /// A batch among these offsets is corrupt.
         case corrupt(Range<Offset>)

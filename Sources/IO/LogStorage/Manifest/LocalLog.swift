@@ -1,11 +1,11 @@
 internal import Model
 internal import Ports
 
-/// The segments of a log and the manifest that describes them (Kafka's `LocalLog`).
+/// The segments of a log, and the manifest file that describes them (Kafka's `LocalLog`).
 ///
-/// The manifest file *claims* bytes, which means that it records them as synced, so that recovery can detect their
-/// loss. This class claims the segments only up to `syncedSpan`. Its `withdraw` methods remove claims, and must be
-/// called before claimed bytes are changed or removed.
+/// The manifest file records which bytes of the segments are synced, so that recovery can detect the loss of these
+/// bytes. Such an entry is called a *claim*. The claims never extend beyond the last synced batches (`syncedSpan`).
+/// Before you change or remove claimed bytes, call one of the `withdraw` methods to remove the claim.
 final class LocalLog {
     let directory: String
     let fileSystem: any FileSystem
@@ -15,11 +15,11 @@ final class LocalLog {
     var segments: [Segment] {
         didSet { active = segments.last ?? active }
     }
-    /// The last segment. It is stored separately, because every request for the partition reads it, and reaching it
-    /// through the list would cost another cache miss.
+    /// The last element of `segments`. Every request for the partition reads this segment. A separate property avoids
+    /// the additional CPU cache miss of an access to the array.
     private(set) var active: Segment
-    /// The last run of batches (`LogSpan`) that is synced in the segment files. Later appends may extend the segment's
-    /// own `LogSpan` for this run, but do not change this value.
+    /// The span (a sequence of consecutive batches) that ends with the log's last synced batch. This value is a copy,
+    /// so it does not change when later appends extend the span in the segment.
     var syncedSpan: LogSpan
     /// The data loss that the manifest file records for this log, if any.
     var loss: ReplicaHealth.Loss? {
@@ -87,12 +87,14 @@ final class LocalLog {
         }
     }
 
-    /// Like `storeManifest`, but leaves the write to `ManifestFile.writeDeferredHead`. Returns false if the caller must
-    /// store the manifest itself.
+    /// Prepares an update of the log's manifest file in memory. A later call of `ManifestFile.writeDeferredHead` writes
+    /// the update to disk. Returns false if the write cannot be deferred. The caller must then store the manifest
+    /// itself.
     func deferManifestWrite() -> Bool { manifest.deferStore(claim: claim) }
 
-    /// Writes the manifest's head, and a new manifest body if necessary, so that the next flush can sync them. If the
-    /// disk is full, this method skips the writes instead of throwing.
+    /// Writes the manifest file, so that the next flush can sync it. The file's header is updated, and its body (the
+    /// list of older batches) is rewritten only if necessary. If the disk is full, this method skips the writes instead
+    /// of throwing.
     func prepareManifest() throws(LogError) {
         guard try storeManifestIfPossible(by: .nextCheckpoint) != nil else { return }
         let end = active.spans.end
@@ -106,7 +108,8 @@ final class LocalLog {
         }
     }
 
-    /// Records in memory that a flush has synced the segments up to `span`. The caller must then store the manifest.
+    /// Records in memory that a flush has synced the log up to the end of `span`, which is a run of batches. The caller
+    /// must then store the manifest.
     func flushCompleted(upTo span: LogSpan, _ request: ManifestFile.SyncRequest) {
         if syncedSpan.end.precedes(span.end) { syncedSpan = span }
         manifest.syncCompleted(request, claim: claim)
@@ -118,9 +121,9 @@ final class LocalLog {
     /// - Parameter offsets: The offsets of the segments whose files have changed, if any.
     func spansChanged(in offsets: Range<Offset>? = nil) {
         if offsets?.contains(syncedSpan.end.segment) == true {
-            // The position up to which the log counts as synced lies in a changed segment. Move that position past the
-            // changed segments. The move is safe because each changed segment either was synced completely, or has no
-            // bytes beyond the old synced position.
+            // `syncedSpan` marks the position up to which the log is synced. That position lies in a segment whose file
+            // has changed, so move the position past the segments in `offsets`. The move is safe because each of these
+            // segments either was synced completely, or has no bytes after the old position.
             let later = segments.first { $0.baseOffset > syncedSpan.end.segment && !$0.isMissing }
             syncedSpan = later.map { LogSpan(emptyAt: $0.baseOffset) } ?? active.spans.last
         }
@@ -137,9 +140,9 @@ final class LocalLog {
 
     // MARK: Withdrawing
 
-    /// Records in the manifest that the batches after the run of batches `span` no longer count as synced. This method
-    /// also increments the manifest's `generation`, which invalidates the log's existing journal entries. Both changes
-    /// must be durable before the log is truncated.
+    /// Prepares the manifest for a truncation of the log. The method records that the batches after the end of `span`
+    /// no longer count as synced. It also increments the manifest's `generation`, which invalidates the log's existing
+    /// journal entries. Both changes must be durable before the log is truncated.
     ///
     /// - Parameter oldEnd: The log end offset before the truncation.
     func withdraw(after span: LogSpan, oldEnd: Offset, by deadline: ManifestFile.Deadline = .now)
@@ -150,7 +153,8 @@ final class LocalLog {
         manifest.edit { head in
             head.generation += 1
             // If the broker crashes before the truncation is durable, the truncated batches still exist, but the
-            // manifest no longer lists them. Raise `unlistedEnd`, so that recovery accepts their offset gaps as valid.
+            // manifest no longer lists them. Recovery must still accept the offset gaps in these batches. Raise
+            // `unlistedEnd`, the offset below which recovery accepts every gap.
             if removed.contains(where: \.mayHaveGaps) {
                 head.unlistedEnd = max(head.unlistedEnd, oldEnd)
             }

@@ -6,16 +6,18 @@ internal import Synchronization
 /// The manifest of one log, and the file that stores it (decision 0300). The manifest lists the batches that the log
 /// has synced, so that recovery can detect lost data.
 ///
-/// The file starts with the fixed-size *head*, which is a `ProtectedBlock` and is overwritten in place. The *body*
-/// lists the older batches. A new body is written to an unused part of the file, and the head refers to the new body
-/// only after a sync. The file is opened for each write, so this class holds no file descriptor. The writes are
-/// numbered in ascending order.
+/// The file has two parts. The *head* is a fixed-size `ProtectedBlock` at the start of the file, and is overwritten in
+/// place. The *body* lists the older batches. A new body is written to an unused part of the file and synced before the
+/// head is changed to refer to it.
 ///
-/// The log's event loop makes all changes, except that a compaction calls `beginSwap` and a background flush calls
-/// `writeDeferredHead`, each on its own thread.
+/// Each write gets an ascending sequence number, with which this class tracks which writes are durable. The file is
+/// opened for each write, so this class holds no file descriptor.
+///
+/// The log's event loop makes all changes, with two exceptions that run on other threads: a compaction calls
+/// `beginSwap`, and a background flush calls `writeDeferredHead`.
 final class ManifestFile: Sendable {
-    /// The name of the file. Apache Kafka removes files with this suffix when it loads a log, so a manifest can never
-    /// describe segments that Kafka has changed.
+    /// The name of the manifest file. The name ends in `.deleted`, so that Apache Kafka removes the file when it loads
+    /// the log. A manifest can therefore never describe segments that Kafka has changed.
     static let name = ".martlet_manifest.deleted"
 
     /// The time by which a change must be durable.
@@ -27,7 +29,7 @@ final class ManifestFile: Sendable {
 
     /// The part of a flush request that concerns the manifest.
     struct SyncRequest: Sendable {
-        /// The sequence number of the last manifest write that the request makes durable.
+        /// The sequence number of the last write to the manifest file that this flush makes durable.
         var write: UInt64 = 0
         /// True if the file must be synced.
         var isNeeded = false
@@ -39,29 +41,34 @@ final class ManifestFile: Sendable {
         var manifest: LogManifest
         /// True if the manifest file exists and starts with a valid `ManifestHead`.
         var exists = false
-        /// The manifest head (the fixed-size first part of the manifest) that the file currently contains. The file
-        /// stores the head twice (see `ProtectedBlock`). The value is nil if the head must be written again, and is set
-        /// only if both copies are current.
+        /// The manifest head (the fixed-size first part of the manifest) that the file currently contains. The value is
+        /// nil if the head must be written again, for example because one of the file's two copies of the head is
+        /// damaged or outdated (see `ProtectedBlock`).
         var storedHead: ManifestHead?
-        /// The sequence number of the last write to the manifest file. The `ProtectedBlock` that holds the manifest
-        /// head uses the same sequence number.
+        /// The sequence number of the last write to the manifest file. The file stores this number together with the
+        /// manifest's fixed-size first part (see `ProtectedBlock`).
         var written: UInt64 = 0
         var synced: UInt64 = 0
-        /// The sequence number of the last manifest write that the next flush must sync.
+        /// The next flush must sync the manifest file if the write with this sequence number is not synced yet. Later
+        /// writes can wait for the next checkpoint.
         var urgent: UInt64 = 0
         /// The sequence number of the write that created the manifest file.
         var created: UInt64 = 0
-        /// The byte range of the file that a new manifest body (the list of older batches) must not overwrite, because
-        /// the durable version of the manifest head may still refer to an older body in that range. `since` is the
-        /// sequence number of the last write that made the head refer to a different body.
+        /// The byte range of the file that must not be overwritten by a new manifest body.
+        ///
+        /// A manifest consists of a fixed-size head, which points to a body that lists the older batches. After a
+        /// crash, the head on disk may still point to a previous body in this range. `since` is the sequence number of
+        /// the last write that pointed the head to another body.
         var protected = (bytes: ProtectedBlock.size..<ProtectedBlock.size, since: UInt64(0))
-        /// True if the manifest body in the file no longer describes the segments.
+        /// True if the manifest file's list of older batches (its body) no longer matches the log's segments, and must
+        /// be rewritten.
         var needsBody = false
-        /// A new manifest body that has been written but not synced.
+        /// A new version of the manifest's body (the list of the log's older batches) that has been written to the file
+        /// but not synced yet.
         var pending: (spans: [LogSpan], reference: ManifestHead.BodyReference, write: UInt64)?
         var isSwapping = false
-        /// The manifest head that `writeDeferredHead` must write later. Any other write to the manifest file cancels
-        /// that deferred write.
+        /// The new version of the manifest file's fixed-size header, which `writeDeferredHead` must write later. Any
+        /// other write to the manifest file cancels that deferred write.
         var deferredHead: ManifestHead?
         /// False once the log was renamed or closed, because another log may then use the file's path.
         var allowsDeferredWrites = true
@@ -111,7 +118,8 @@ final class ManifestFile: Sendable {
     /// True if a power failure cannot remove the file.
     var isDurable: Bool { state.withLock { $0.exists && $0.synced >= $0.created } }
 
-    /// True if the manifest head in memory is also on disk, so that it would survive a power failure.
+    /// True if the current in-memory `ManifestHead` (the fixed-size first part of the manifest file) has been written
+    /// and synced, so that it would survive a power failure.
     var isHeadDurable: Bool {
         state.withLock { $0.storedHead == $0.manifest.head && $0.synced >= $0.written }
     }
@@ -126,10 +134,10 @@ final class ManifestFile: Sendable {
         var damage: String?
     }
 
-    /// Reads the manifest file, and makes its contents the manifest in memory. The contents do not count as durable
-    /// yet, because the previous broker process may not have synced the file.
+    /// Loads the manifest from its file into memory. The loaded manifest counts as unsynced, because the previous
+    /// broker process may have written the file without syncing it.
     ///
-    /// - Parameter deadline: The time by which the contents must be durable.
+    /// - Parameter deadline: The time by which the file must be synced.
     /// - Throws: `corruptFile` if the manifest has an unknown format version.
     @discardableResult
     func load(syncingBy deadline: Deadline = .nextCheckpoint) throws(LogError) -> Contents {
@@ -198,11 +206,11 @@ final class ManifestFile: Sendable {
         state.withLock { change(&$0.manifest) }
     }
 
-    /// Calls `claim` to update the manifest, and writes the manifest head if it has changed. Returns the sequence
-    /// number of the write that stores the head.
+    /// Calls `claim` to update the manifest in memory. Then writes the manifest's header (its head) to the file if the
+    /// header has changed. Returns the sequence number of the write that contains the current header.
     ///
-    /// - Parameter claim: Adds the synced batches to the manifest. The closure runs again if the file was removed and
-    ///   must be created.
+    /// - Parameter claim: A closure that adds the synced batches to the manifest. The closure runs a second time if the
+    ///   manifest file was removed and must be created again.
     @discardableResult
     func store(by deadline: Deadline, claim: (inout LogManifest) -> Void) throws(LogError) -> UInt64
     {
@@ -224,8 +232,9 @@ final class ManifestFile: Sendable {
         return write
     }
 
-    /// Like `store`, but leaves the write of the manifest head to `writeDeferredHead`. Returns false, and does nothing,
-    /// if the caller must use `store` instead.
+    /// Like `store`, but updates the manifest only in memory. A later call of `writeDeferredHead` writes the change to
+    /// the file. If the write cannot be deferred, this method does nothing and returns false, and the caller must use
+    /// `store` instead.
     func deferStore(claim: (inout LogManifest) -> Void) -> Bool {
         state.withLock { state in
             guard state.exists, state.allowsDeferredWrites else { return false }
@@ -235,8 +244,9 @@ final class ManifestFile: Sendable {
         }
     }
 
-    /// Writes the manifest head that `deferStore` has prepared. Any thread may call this method. The log's event loop
-    /// can read and edit the head in memory during the write.
+    /// Writes the `ManifestHead` (the fixed-size first part of the manifest file) that `deferStore` has prepared. Any
+    /// thread may call this method. During the write, the log's event loop can still read and edit the `ManifestHead`
+    /// in memory.
     func writeDeferredHead() throws(LogError) {
         try fileLock.withLock { _ throws(LogError) in
             let next = state.withLock { state -> (head: ManifestHead, number: UInt64)? in
@@ -286,9 +296,13 @@ final class ManifestFile: Sendable {
 
     // MARK: Syncing
 
-    /// Returns the part of a flush request that syncs the manifest file. A flush for a checkpoint syncs the file if any
-    /// write is unsynced. Any other flush syncs the file only if a new manifest body (the list of older batches) has
-    /// been written, or if an unsynced write has the deadline `nextFlush` or `now`.
+    /// Decides whether a flush of the log must also sync the manifest file, and returns that decision.
+    ///
+    /// A flush for a checkpoint syncs the file if any write to the file is unsynced. Any other flush syncs the file
+    /// only in these cases:
+    ///
+    /// - A new manifest body (the list of the log's older batches) has been written.
+    /// - An unsynced write cannot wait for the next checkpoint, because its `Deadline` is `nextFlush` or `now`.
     func prepareSync(isCheckpoint: Bool) -> SyncRequest {
         state.withLock { state in
             let due = isCheckpoint || state.pending != nil ? state.written : state.urgent
@@ -312,13 +326,18 @@ final class ManifestFile: Sendable {
         state.withLock { $0.didSync(request.write) }
     }
 
-    /// Records that a sync of only the manifest file has completed `request`.
+    /// Records that the manifest writes in `request` are now durable. Call this method after a sync that included the
+    /// manifest file but no segment.
     func headSynced(_ request: SyncRequest) { state.withLock { $0.didSync(request.write) } }
 
-    /// Records that a flush has synced the segments and the manifest writes in `request`. If these writes include a new
-    /// manifest body (the list of older batches), the manifest head in memory now refers to that body.
+    /// Records that a flush has synced the segments, and has synced the writes to the manifest file that `request`
+    /// covers.
     ///
-    /// - Parameter claim: Adds the synced batches to the manifest after the body has been replaced.
+    /// The manifest file has two parts: a fixed-size head, and a body that lists the older batches. If the flush has
+    /// synced a new body, this method updates the head in memory to point to the new body.
+    ///
+    /// - Parameter claim: Adds the synced batches to the manifest. The closure is called only after a new body has
+    ///   replaced the old body.
     func syncCompleted(_ request: SyncRequest, claim: (inout LogManifest) -> Void) {
         let hasPendingBody = state.withLock { state in
             state.didSync(request.write)
@@ -357,8 +376,8 @@ final class ManifestFile: Sendable {
         }
     }
 
-    /// Discards a new manifest body (the list of older batches) that has been written but not synced. Call this when
-    /// the segments have changed.
+    /// Discards a new version of the manifest's body that has been written but not synced. The body is the part of the
+    /// manifest file that lists the log's older batches. Call this method when the segments have changed.
     ///
     /// - Parameter isOutdated: True if the body that is currently in use is outdated too, and must be replaced.
     func abandonBody(isOutdated: Bool = false) {

@@ -2,7 +2,8 @@ internal import Bytes
 public import Ports
 
 extension ManifestHead {
-    /// Reads the head of the manifest of the log in `directory`. Returns nil if the log has no valid manifest.
+    /// Reads the header of a log's manifest, which is the file that lists the batches that the log must contain.
+    /// `directory` is the log's directory. Returns nil if the log has no valid manifest.
     public static func read(in directory: String, on fileSystem: any FileSystem) throws(FileError)
         -> ManifestHead?
     {
@@ -28,7 +29,8 @@ extension ManifestHead {
                 + "node with that version")
     }
 
-    /// Returns nil if the file is missing, or if both copies of the head have an invalid checksum.
+    /// Reads and decodes the head of the manifest file in `directory`. The file stores two copies of its head. Returns
+    /// nil if the file is missing, or if both copies have an invalid checksum.
     private static func decodeFile(in directory: String, on fileSystem: any FileSystem)
         throws(FileError) -> Result<ManifestHead, DecodeError>?
     {

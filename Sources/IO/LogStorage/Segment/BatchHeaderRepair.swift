@@ -3,15 +3,15 @@ internal import Model
 internal import Ports
 internal import Records
 
-/// The correction of a flipped bit in a batch header, without a copy of the batch from another replica.
+/// The correction of a flipped bit in a batch header. The correction needs no copy of the batch from another replica.
 ///
 /// The batch's CRC can locate a flipped bit in the fields that the CRC covers, and can confirm a corrected length
 /// field. The CRC does not cover the base offset and the leader epoch, so the caller takes these values from the
 /// manifest.
 ///
-/// The broker uses the resulting `Patch` to distinguish corruption from a torn write. The broker writes a patch to the
-/// file only if the batch passes its CRC check even without the patch. The offline commands write every patch (decision
-/// 0507).
+/// The result is a `Patch`, which the broker uses to distinguish corruption from a torn write. The broker writes the
+/// patch to the file only if the unpatched batch passes its CRC check, which means that the flipped bit is in a field
+/// that the CRC does not cover. The offline commands write every patch (decision 0507).
 struct BatchHeaderRepair {
     private typealias Field = RecordBatchHeader.FieldOffset
 

@@ -110,8 +110,8 @@ extension Segment {
         bytesSinceIndexEntry = Int(Int32.max) + 1
     }
 
-    /// Removes everything after `point`. The segment accepts appends again. The caller must update the segment's
-    /// `spans`.
+    /// Removes everything after `point`, and lets the segment accept appends again. The caller must then update
+    /// `spans`, which describes the offsets and leader epochs of the segment's batches.
     func truncate(to point: LogPoint) throws(LogError) {
         guard isOnDisk else { return }
         recents.removeAll()
@@ -130,9 +130,11 @@ extension Segment {
         recents.record(nextOffset, at: size)
     }
 
-    /// Moves the segment's end in memory back to the position at which a `LogScanner` must start. That position is the
-    /// last offset index entry at or below `offset` that matches the `.log` file. If there is no such entry, the
-    /// position is the start of the segment. Returns the size of the `.log` file.
+    /// Prepares the segment for a scan by a `LogScanner`, and returns the size of the `.log` file.
+    ///
+    /// This method sets the segment's in-memory end to the position at which the scan must start. That position comes
+    /// from the last offset index entry that is at or below `offset` and matches the `.log` file. If there is no such
+    /// entry, the scan starts at the beginning of the segment.
     func resume(at offset: Offset) throws(LogError) -> Int {
         let fileSize = try fileSize(file())
         size = fileSize
@@ -204,8 +206,8 @@ extension Segment {
         Int(try file.sizeOnDisk())
     }
 
-    /// Restores the largest timestamp from the last time index entry. Retention depends on that timestamp, so this
-    /// method reads all batches if the entry is wrong or missing. The scrubber later repairs the index.
+    /// Restores the segment's largest timestamp, which retention needs, from the last time index entry. If that entry
+    /// is wrong or missing, this method reads all batches to find the timestamp. The scrubber repairs the index later.
     private func loadLargestTimestamp() throws(LogError) {
         maxTimestamp = timeIndex.last?.timestamp ?? .none
         offsetOfMaxTimestamp = timeIndex.last?.offset ?? baseOffset

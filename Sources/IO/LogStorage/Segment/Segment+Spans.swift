@@ -42,9 +42,10 @@ extension Segment {
         }
     }
 
-    /// Returns the batch headers around `offset`. The list starts at the last offset index entry below `offset`, and
-    /// ends with the first batch that starts at or above `offset`, or before an invalid header. The list is empty for a
-    /// segment with known damage.
+    /// Returns the batch headers around `offset`. The list starts at the last offset index entry below `offset`. It
+    /// ends with the first batch that starts at or above `offset`.
+    ///
+    /// The list ends early if a header is invalid. The list is empty if the segment is known to be damaged.
     func headers(around offset: Offset) throws(LogError) -> [RecordBatchHeader] {
         guard size > 0, damage.isEmpty else { return [] }
         let below = min(offset, nextOffset) - 1
@@ -62,8 +63,9 @@ extension Segment {
         return headers
     }
 
-    /// Returns the position and the offset of the first batch between `start` and `end` that fails its CRC check or
-    /// contradicts the manifest. Returns nil if all batches in that range are valid.
+    /// Returns the position and the offset of the first invalid batch between `start` and `end`, or nil if all batches
+    /// are valid. A batch is invalid if it fails its CRC check, or if it differs from what the log's manifest file
+    /// records about it.
     func firstInvalidPoint(from start: LogPoint, upTo end: Int) throws(LogError) -> LogPoint? {
         var scanner = BatchScanner(
             try file(), from: start.position, to: end, window: LogLimits.scanWindow)
@@ -77,9 +79,10 @@ extension Segment {
         return point.position < end ? point : nil
     }
 
-    /// Verifies the batches in the byte range `bytes` against the manifest's digests. The manifest has a digest for
-    /// each run of batches (`LogSpan`) with offset gaps. A run that has already been verified is skipped. Blocks on
-    /// disk I/O.
+    /// Verifies the batches in the byte range `bytes` against the digests in the manifest. Blocks on disk I/O.
+    ///
+    /// The manifest divides the segment into runs of batches (`LogSpan`). Only a run that contains offset gaps has a
+    /// digest. This method skips the runs that have already been verified.
     func verifyDigests(in bytes: Range<Int>) throws(LogError) {
         try spans.forEach(in: bytes) { span throws(LogError) in
             guard span.digest != nil, !verifiedSpans.contains(span.start.position) else { return }
@@ -90,9 +93,11 @@ extension Segment {
         }
     }
 
-    /// Like `position(of:)`, but throws if a corrupt base offset has led the search to the wrong batch. This check is
-    /// possible only where the manifest lists the batches as having no offset gaps. The check also verifies that the
-    /// next batch continues the offsets of the found batch, unless the found batch ends at or above `bound`.
+    /// Returns the same byte position as `position(of:)`, but throws if a corrupt base offset has led the search to the
+    /// wrong batch.
+    ///
+    /// The method verifies the found batch only if the manifest states that this part of the segment has no offset
+    /// gaps. If the found batch ends below `bound`, the method also verifies that the next batch follows without a gap.
     func verifiedPosition(of offset: Offset, below bound: Offset) throws(LogError) -> Int {
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
         let position = try position(of: offset)
@@ -137,8 +142,8 @@ extension Segment {
         var point = LogPoint(segment: baseOffset, position: position, offset: offset)
         point.offset = min(offset, try header(at: position)?.baseOffset ?? offset)
         guard span.epoch == nil else { return point }
-        // An offset gap may precede the first removed batch. End the log at the end offset of the last remaining batch,
-        // because a restart could not restore a log end offset that lies within a gap.
+        // There may be an offset gap before the first removed batch. The log must not end inside that gap, because a
+        // restart could not restore such a log end offset. End the log right after the last remaining batch.
         let start = max(
             try offsetIndex.floor(position: position - 1)?.position ?? 0, span.start.position)
         var scanner = BatchScanner(
@@ -165,9 +170,9 @@ extension Segment {
 }
 
 extension SegmentSpans {
-    /// Returns true if `batch`, which starts at `point`, agrees with the run of batches (`LogSpan`) that the manifest
-    /// lists at that position. If `batch` is the first batch of a run with offset gaps, this method also verifies the
-    /// digest of the whole run.
+    /// Returns true if the header of `batch` is consistent with the manifest's entry for the position `point`. Such an
+    /// entry (`LogSpan`) describes a run of batches. If the run has offset gaps, the entry also has a digest of the
+    /// run's batch headers. This method verifies that digest only if `batch` is the first batch of the run.
     func confirm(_ batch: RecordBatchHeader, at point: LogPoint, in file: any File) throws(LogError)
         -> Bool
     {
@@ -187,7 +192,8 @@ extension LocatedSpan {
         return try Self.digest(of: bytes, in: file) ?? digest != digest
     }
 
-    /// Returns the digest of the batches in `bytes`, or nil if a header is invalid or the file is shorter.
+    /// Returns the digest of the batch headers in the range `bytes` of `file`. Returns nil if a header is invalid, or
+    /// if the file ends before the end of the range.
     fileprivate static func digest(of bytes: Range<Int>, in file: any File) throws(LogError)
         -> UInt64?
     {

@@ -1,12 +1,13 @@
 internal import Bytes
 internal import Ports
 
-/// A segment's in-memory batches (its tail) together with their writer. When this object is deallocated, it returns the
-/// tail's memory to the `TailBudget`.
+/// A segment's in-memory batches (its tail), together with the `TailWriter` that appends them to the segment file. When
+/// this object is deallocated, it returns the tail's memory to the `TailBudget`.
 final class BufferedTail {
     fileprivate(set) var tail: SegmentTail
     fileprivate let writer: TailWriter
-    /// The byte position in the segment up to which the in-memory batches are already included in a flush request.
+    /// A byte position in the segment. A flush has already been requested for all in-memory batches before this
+    /// position.
     fileprivate var requestedEnd: Int
 
     fileprivate init(_ tail: SegmentTail, _ writer: TailWriter) {
@@ -70,7 +71,8 @@ extension Segment {
         if buffered.tail.isEmpty { self.buffered = nil }
     }
 
-    /// Drops the in-memory tail of a closed log that no longer needs its records.
+    /// Discards the batches that are buffered in memory and have not been written to the segment file. Called when a
+    /// deleted or replaced log is closed.
     func discardTail() { buffered.take()?.writer.cancel() }
 
     /// Returns the bytes in `range` from the file, the in-memory tail or both.

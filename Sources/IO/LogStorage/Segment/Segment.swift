@@ -51,8 +51,9 @@ final class Segment {
     /// The segment's batches, summarized as runs of batches (`LogSpan`) in the form that the log's manifest file
     /// stores.
     var spans: SegmentSpans
-    /// The start positions of the runs of batches (`LogSpan`) that a read has already verified against the manifest's
-    /// digests. Only runs with offset gaps have a digest.
+    /// The start positions of the spans that a read has already verified. A span (`LogSpan`) is a sequence of adjacent
+    /// batches. To verify a span, the read compares a hash of its batches with the hash in the log's manifest file.
+    /// Only spans with offset gaps have such a hash.
     var verifiedSpans: Set<Int> = []
     /// The corrupt ranges that recovery has found and kept, in ascending order.
     var damage: [SegmentDamage] = []
@@ -246,8 +247,11 @@ final class Segment {
 
     // MARK: Sealing and releasing
 
-    /// Writes the in-memory batches and the indexes, with a time index entry for the largest timestamp. Frees
-    /// preallocated blocks. Returns the files to sync before the segment can be opened without recovery.
+    /// Writes the in-memory batches and the indexes to their files, and frees the preallocated disk blocks. The time
+    /// index gets an entry for the segment's largest timestamp.
+    ///
+    /// - Returns: The files that the caller must sync. Once they are synced, the segment can be opened without
+    ///   recovery.
     func seal() throws(LogError) -> [any File] {
         guard isOnDisk else { return [] }
         try writeTail()

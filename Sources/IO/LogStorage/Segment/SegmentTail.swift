@@ -4,18 +4,19 @@ internal import Model
 /// The batches at the end of an active segment that are in memory, and may be missing from the segment's file
 /// (decision 0509). The tail holds one immutable *piece* for each append, so a read can share the pieces.
 struct SegmentTail: Sendable {
-    /// The size in bytes that an in-memory tail may not exceed.
+    /// The maximum total size in bytes of the batches that a segment keeps in memory.
     static let sizeMax = 2 << 20
-    /// The size in bytes at which an in-memory tail is flushed at once.
+    /// The size in bytes at which a segment's in-memory batches (its tail) must be flushed immediately.
     static let urgentSize = 1 << 20
-    /// The memory overhead in bytes of each append in the tail, in addition to its batches.
+    /// The estimated bytes of memory that each append needs for bookkeeping while its batches are buffered in memory.
+    /// The size of the batches is not included.
     private static let pieceOverhead = 80
     /// The disk space that a tail needs in addition to its bytes, because a file grows by whole blocks.
     private static let blockSize = 4_096
 
     /// The byte position in the segment at which the tail starts. The segment's file has all earlier bytes.
     private(set) var start: Int
-    /// The byte position in the segment at which the tail ends.
+    /// The byte position in the segment at which these in-memory batches end.
     private(set) var end: Int
     /// The bytes of each append, with the byte position in the segment at which they end.
     private var pieces: [(end: Int, bytes: SharedBytes)] = []
@@ -24,7 +25,8 @@ struct SegmentTail: Sendable {
 
     var isEmpty: Bool { start == end }
 
-    /// The number of bytes with which the tail counts against its `TailBudget`.
+    /// The number of bytes that these in-memory batches use up in the log directory's memory budget (`TailBudget`). The
+    /// value is the size of the batches plus a bookkeeping overhead and one disk block.
     var cost: Int {
         isEmpty ? 0 : Self.blockSize + end - start + pieces.count * Self.pieceOverhead
     }
@@ -34,13 +36,15 @@ struct SegmentTail: Sendable {
         (isEmpty ? Self.blockSize : 0) + count + Self.pieceOverhead
     }
 
-    /// Appends a copy of `bytes`, because `bytes` is usually a slice of a large request or response.
+    /// Appends a copy of `bytes`. The argument is usually a slice of a large request or response buffer. Storing the
+    /// slice itself would keep that whole buffer in memory.
     mutating func append(_ bytes: SharedBytes) {
         end += bytes.count
         pieces.append((end, bytes.detached()))
     }
 
-    /// Frees the bytes of each append that ends at or below the segment's byte position `position`.
+    /// Frees the buffered bytes below `position`, which is a byte position in the segment. Each append is stored as one
+    /// piece, and a piece that extends beyond `position` is kept whole.
     mutating func removePieces(upTo position: Int) {
         let count = pieces.firstIndexAfter { $0.end > position }
         guard count > 0 else { return }
@@ -48,7 +52,8 @@ struct SegmentTail: Sendable {
         pieces.removeFirst(count)
     }
 
-    /// Returns the bytes of the tail that lie in a byte range of the segment, without copying them.
+    /// Returns the bytes that are buffered in memory for the byte range `range` of the segment. The bytes are not
+    /// copied.
     func pieces(in range: Range<Int>) -> [SharedBytes] {
         var found: [SharedBytes] = []
         guard !range.isEmpty else { return found }

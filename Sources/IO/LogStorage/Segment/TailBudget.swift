@@ -8,7 +8,8 @@ internal import Synchronization
 ///
 /// All methods are thread-safe.
 public final class TailBudget: Sendable {
-    /// The number of bytes that all in-memory tails together may use.
+    /// The maximum total size in bytes of the batches that the directory's logs may keep in memory before writing them
+    /// to their segment files.
     public let limit: Int
     private let path: String
     private let fileSystem: any FileSystem
@@ -17,7 +18,8 @@ public final class TailBudget: Sendable {
     private let releasing: @Sendable () -> Void
     private let used = Atomic(0)
     private let isAllocated = Atomic(false)
-    /// The disk space in bytes that the placeholder file reserves. The lock also orders the changes of that file.
+    /// The number of bytes of disk space that the file at `path` reserves. The mutex protects this number, and is also
+    /// held while that file is changed.
     private let heldBytes: Mutex<Int64>
 
     /// Creates the budget without allocating disk space. If a previous process has left the file at `path`, the budget
@@ -39,7 +41,8 @@ public final class TailBudget: Sendable {
 
     public var usedFraction: Double { Double(usedBytes) / Double(max(limit, 1)) }
 
-    /// Counts `bytes` against the budget. Returns false if they do not fit, or if the disk space is not reserved.
+    /// Adds `bytes` to the used part of the memory budget. Returns false if the total would exceed `limit`. Also
+    /// returns false while no disk space is reserved for writing the in-memory batches (see `allocateDiskSpace`).
     func reserve(_ bytes: Int) -> Bool {
         guard isAllocated.load(ordering: .relaxed) else { return false }
         var current = usedBytes
@@ -59,22 +62,25 @@ public final class TailBudget: Sendable {
     /// The number of bytes that `allocateDiskSpace` must still reserve on the disk.
     public var missingDiskBytes: Int64 { max(0, Int64(limit) - heldBytes.withLock { $0 }) }
 
-    /// Reserves the disk space. Blocks on disk I/O. Throws `noSpace` if the disk is full.
+    /// Preallocates a placeholder file of `limit` bytes. The file reserves disk space for the record batches that the
+    /// logs still buffer in memory. Blocks on disk I/O. Throws `noSpace` if the disk is full.
     public func allocateDiskSpace() throws(FileError) {
         try heldBytes.withLock { held throws(FileError) in
             guard limit > 0 || held > 0 else { return }
             let file = try fileSystem.open(path, .create)
             defer { file.close() }
             try file.preallocate(upTo: Int64(limit))
-            // Set the file length, from which the next startup determines how much space the file holds.
+            // Set the file length too, because the next startup reads the length to learn how much disk space is
+            // reserved.
             try file.truncate(to: Int64(limit))
             held = Int64(limit)
             isAllocated.store(true, ordering: .relaxed)
         }
     }
 
-    /// Frees the reserved disk space. Call this when the disk is too full to write in-memory batches or to replay the
-    /// journal. Returns false if no space was reserved. Blocks on disk I/O.
+    /// Frees the disk space that this budget has reserved. Call this method when a full disk prevents writing the
+    /// buffered batches to their segment files, or prevents replaying the journal. Returns false if no space was
+    /// reserved. Blocks on disk I/O.
     @discardableResult
     public func releaseDiskSpace() throws(FileError) -> Bool {
         try heldBytes.withLock { held throws(FileError) in

@@ -61,7 +61,8 @@ final class SegmentSnapshot: File {
 
     var path: String { writer.file.path }
 
-    /// True if the file has all bytes of this view.
+    /// True if all bytes of this `SegmentSnapshot`, including its in-memory tail, have been written to the segment
+    /// file.
     var isWritten: Bool { writer.writtenEnd >= tail.end }
 
     func size() -> Int64 { Int64(tail.end) }

@@ -61,7 +61,8 @@ public struct SetAsideReader {
         do throws(RecordBatchError) {
             return try RecordBatchView(bytes)
         } catch {
-            // The batch has further damage, so the caller counts its bytes as corrupt.
+            // The batch is still invalid after the flipped bit was corrected. The caller counts the batch's bytes as
+            // corrupt.
             return nil
         }
     }

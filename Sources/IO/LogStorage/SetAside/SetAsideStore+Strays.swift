@@ -28,13 +28,14 @@ extension SetAsideStore {
         return entries
     }
 
-    /// Moves the deleted log at `source` into the set-aside store, which keeps removed data for an operator. This
-    /// happens only if the log was deleted because a new log, rebuilt from the leader, has replaced it. Such a deleted
-    /// log remains on disk if the process stops during or just after the replacement. Returns the store's new entry, or
-    /// nil for any other deleted log.
+    /// Keeps the old log of a replica that was rebuilt from the leader. The old log is marked as deleted, but remains
+    /// on disk if the process stops during or just after the rebuilt log replaces it.
     ///
-    /// The deleted log's directory name contains the ID of the new log, which can be in any log directory. The new
-    /// log's manifest shows whether that log was rebuilt or only moved between log directories.
+    /// If `source` is such an old log, this method moves it into the set-aside store, which keeps removed data for an
+    /// operator. To decide this, the method finds the replacement log by the ID in the directory name of `source`. The
+    /// replacement can be in any log directory, and its manifest shows whether it was rebuilt or only moved.
+    ///
+    /// - Returns: The store's new entry, or nil if the log at `source` was deleted for another reason.
     public func moveInIfRebuilt(
         logAt source: String, _ evidence: SwapEvidence, now: Timestamp, uniqueID: () -> UInt64,
         reportRemoval: (DecidedRemoval) -> Void
@@ -89,8 +90,9 @@ extension SetAsideStore {
         } catch {
             entry.topicID = nil
         }
-        // The first sync of a log makes its topic ID durable, so a log without a topic ID has never been synced. Its
-        // records can have been acknowledged only if its topic acknowledges writes without waiting for a sync.
+        // A log without a topic ID has never been synced, because the first sync makes the topic ID durable. Its
+        // records are therefore only possibly committed: they were acknowledged only if the topic acknowledges writes
+        // before syncing them.
         if entry.topicID == nil, entry.impact == .committed { entry.impact = .possiblyCommitted }
     }
 }

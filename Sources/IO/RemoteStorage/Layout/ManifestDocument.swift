@@ -97,7 +97,8 @@ struct ManifestDocument: Hashable, Sendable {
     /// The byte range of each index in the `.indexes` object. Only the transaction index can be absent.
     let indexes: [RemoteIndexKind: Range<Int>]
     let encryption: Encryption?
-    /// The first offset and the summary of the segment. The values are set only in a decoded manifest that has them.
+    /// The first offset and the summary of the segment. Only decoding sets these two properties. Each property is nil
+    /// if the decoded manifest lacks the corresponding field.
     var startOffset: Offset?
     var summary: SegmentSummary?
 

@@ -42,7 +42,8 @@ public struct RemoteObjectKeys: Sendable {
 
     public init(prefix: String) { self.prefix = prefix }
 
-    /// Returns an offset as it appears in a key. The offset must not be negative.
+    /// Formats an offset for the key of an object in the bucket, by padding the offset with leading zeros. The offset
+    /// must not be negative.
     static func padded(_ offset: Offset) -> String {
         let digits = String(offset.rawValue)
         return String(repeating: "0", count: offsetDigits - digits.count) + digits

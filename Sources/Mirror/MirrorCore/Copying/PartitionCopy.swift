@@ -16,8 +16,9 @@ package struct PartitionCopy {
         package var lastBatch: RecordBatchHeader?
         package var openTransactions: [TransactionPart] = []
         package var maxProducerID = ProducerID.none
-        /// True if the local log has offset gaps from the source cluster's compaction for which the check for missed
-        /// tombstones (`TombstoneCheck`) may not have finished.
+        /// True if the local log has offset gaps that may still need a `TombstoneCheck`. Compaction in the source
+        /// cluster causes such gaps. The check detects whether that compaction removed a tombstone before the mirror
+        /// had copied the tombstone.
         package var hasUncheckedGaps = false
 
         package init() {}
@@ -29,8 +30,8 @@ package struct PartitionCopy {
         package var highWatermark: Offset
         package var logStartOffset = Offset.zero
         package var lastStableOffset = Offset.none
-        /// The estimated time at which the source read its log. If this process was paused, that time can be long
-        /// before the arrival of the response.
+        /// The estimated time at which the source broker read these records from its log. If the mirror's process was
+        /// paused, this time can be long before the response was received.
         package var time: Timestamp
 
         package init(_ records: SharedBytes, highWatermark: Offset, time: Timestamp) {
@@ -64,8 +65,11 @@ package struct PartitionCopy {
         package var hasGaps = false
     }
 
-    /// The maximum number of ended transactions that are kept in memory for the computation of a failover cut. If this
-    /// limit is exceeded, all ended transactions are dropped, and the pending attempts to find a cut become invalid.
+    /// The maximum number of committed or aborted transactions that the mirror keeps in memory. The mirror needs these
+    /// transactions to find failover offsets that split no transaction.
+    ///
+    /// If the limit is exceeded, the mirror drops all of these transactions. Its pending attempts to find failover
+    /// offsets then become invalid.
     static let endedTransactionsMax = 20_000
     /// The largest number of producers in `inputTopics`. At this limit, the entry with the lowest producer ID is
     /// dropped.
@@ -74,33 +78,37 @@ package struct PartitionCopy {
     /// no entry is added, so the reported lag can exceed the real lag.
     private static let lagSamplesMax = 600
     private static let lagSampleInterval = Duration.seconds(1)
-    /// The largest lag of the mirror at which the topic's `delete.retention.ms` is still trusted. During a longer lag,
-    /// that config may have been lowered and raised again without the mirror noticing.
+    /// The lag from which the mirror assumes that it may have missed tombstones, even if the topic's
+    /// `delete.retention.ms` is longer. During such a lag, that config may have been lowered and raised again without
+    /// the mirror noticing.
     private static let trustedLagMax = Duration.seconds(2)
 
     package let partition: TopicPartition
     /// The reason why the mirror cannot continue to copy this partition without the operator's decision, or nil.
     package private(set) var failure: String?
-    /// A warning that names the records which the source cluster deleted before they were copied, if the copying has
-    /// continued without these records.
+    /// A warning that names the records that the mirror has skipped, because the source cluster deleted them before
+    /// they were copied. Nil if the mirror has skipped no records.
     package private(set) var warning: String?
     /// The source cluster's high watermark in the latest response.
     package private(set) var sourceEnd: Offset?
-    /// The source cluster's log start offset in the latest response.
+    /// The source partition's log start offset, according to the latest response from the source cluster.
     package private(set) var sourceStart = Offset.zero
     /// The latest time for which the mirror is known to have copied every record that the source partition had at that
     /// time. The partition's lag is measured from this time.
     package private(set) var caughtUpTime: Timestamp
-    /// False while `caughtUpTime` is still the initial value.
+    /// True once a Fetch response from the source cluster has been used to update `caughtUpTime`. Until then, the
+    /// partition's lag is based only on the time that was passed to the initializer.
     package private(set) var isLagMeasured = false
     package private(set) var maxProducerID: ProducerID
     /// The topics for which each transactional producer has committed group offsets in this log.
     package private(set) var inputTopics: [ProducerID: Set<Identifier>] = [:]
     /// An offset at or after the end of the last data batch. Any batch beyond this offset is a transaction marker.
     package private(set) var dataEnd: Offset
-    /// The pending check for missed tombstones, or nil if no check is needed. The check starts when the mirror reads
-    /// offset gaps that compaction has left in the source cluster. The partition gets no new failover cut until the
-    /// check passes. The caller fetches and compares the records for the check, and then calls `concludeCheck()`.
+    /// The pending check for tombstones that the mirror may have missed, or nil if no check is needed. A check starts
+    /// when the mirror finds offset gaps that compaction has left in the source cluster's log. The partition's failover
+    /// offset does not advance until the check passes.
+    ///
+    /// The caller fetches and compares the records for the check, and then calls `concludeCheck()`.
     package var check: TombstoneCheck?
     /// The offset of the last fetch, if that fetch failed with OFFSET_OUT_OF_RANGE. The caller must then look up the
     /// source cluster's log start offset.
@@ -111,8 +119,8 @@ package struct PartitionCopy {
     /// Samples of the source cluster's high watermark that the copy has not reached yet, each with the time of its
     /// Fetch response. When the copy reaches a sample, the sample's time becomes `caughtUpTime`.
     private var lagSamples: [(offset: Offset, time: Timestamp)] = []
-    /// The copy progress from just before the mirror skipped records that the source cluster had deleted. The value is
-    /// set only until the local log has been advanced past the skipped offsets.
+    /// The position that copying had reached just before the mirror skipped records that the source cluster had
+    /// deleted. The value is reset to nil once the local log has been advanced past the skipped offsets.
     private var beforeSkip: LogProgress?
 
     /// Creates the state machine that continues to copy a partition from the end of the local log.
@@ -124,8 +132,8 @@ package struct PartitionCopy {
     package init(
         _ partition: TopicPartition, from end: LocalEnd, caughtUpTime: Timestamp, seed: UInt64
     ) {
-        // Ignore a last batch that is empty and has no producer. The mirror itself has appended that batch to cover
-        // deleted offsets, so the source cluster does not have the batch.
+        // Ignore the last batch if it has no records and no producer ID. The source cluster does not have such a batch.
+        // The mirror has appended it to advance the local log past offsets whose records were deleted.
         let last = end.lastBatch.flatMap { $0.recordCount > 0 || $0.hasProducerID ? $0 : nil }
         let progress = LogProgress(
             position: end.offset, lastEpoch: last?.partitionLeaderEpoch ?? .none,
@@ -143,10 +151,11 @@ package struct PartitionCopy {
 
     // MARK: Cuts
 
-    /// A version number that changes whenever the high watermarks that were read from the source cluster so far can no
-    /// longer be used to compute a failover cut for this partition.
+    /// A version number for computing the partition's failover offset, at which a failover would end the log. The
+    /// computation uses high watermarks that were read from the source cluster. When this number changes, the high
+    /// watermarks that were read earlier can no longer be used.
     ///
-    /// The value is nil while the partition cannot get a failover cut, which is the case:
+    /// The value is nil while no failover offset can be computed, which is the case:
     ///
     /// - until the last copied batch has been compared with the source cluster's log;
     /// - after a failure;
@@ -160,8 +169,8 @@ package struct PartitionCopy {
     /// The ended transactions that `forgetTransactions` has not removed yet, followed by the open transactions.
     package var transactions: [TransactionPart] { endedTransactions + tracker.transactions }
 
-    /// Forgets the transactions whose markers are below `offset`. The caller must ensure that the search for the next
-    /// failover cut does not need these transactions.
+    /// Forgets the transactions whose markers are below `offset`. The caller must ensure that the mirror no longer
+    /// needs these transactions to compute the offsets at which a failover would end the logs.
     package mutating func forgetTransactions(endingBelow offset: Offset) {
         endedTransactions.removeAll { $0.markerOffset ?? offset < offset }
     }
@@ -169,8 +178,10 @@ package struct PartitionCopy {
     /// The group offsets that the mirror has read so far, if the partition belongs to `__consumer_offsets`.
     package var offsetsSnapshot: OffsetsSnapshot { OffsetsSnapshot(tracker: tracker) }
 
-    /// Moves the ended transactions from `tracker` to `endedTransactions`, so that `tracker` can apply the group
-    /// offsets that these transactions have committed without waiting for a failover cut. Also updates `inputTopics`.
+    /// Moves the ended transactions from `tracker` to `endedTransactions`, and updates `inputTopics`.
+    ///
+    /// After the move, `tracker` can immediately apply the group offsets that these transactions have committed. It
+    /// does not have to wait until the mirror has computed its next failover offsets.
     private mutating func collectEndedTransactions() {
         for transaction in tracker.transactions {
             if transaction.markerOffset != nil { endedTransactions.append(transaction) }
@@ -205,7 +216,8 @@ package struct PartitionCopy {
         tracker.nextFetch(leaderEnd: sourceEnd ?? position, leaderEpoch: leaderEpoch)
     }
 
-    /// Receives a response with a diverging epoch (KIP-320).
+    /// Marks the copy as failed, because a Fetch response has reported that the source's log diverges from the copy at
+    /// `offset` (KIP-320).
     package mutating func receiveDivergence(at offset: Offset) {
         failure =
             "The source's log differs from the copy from offset \(offset.rawValue) on, but the copy "
@@ -263,9 +275,10 @@ package struct PartitionCopy {
         let (start, read) = (position, try tracker.read(records))
         collectEndedTransactions()
         tracker.confirmedEpoch = fetch.leaderEpoch
-        // After a compaction, invalidate the pending attempts to find a failover cut. Compaction removes a record if a
-        // later record has the same key. A cut at the high watermarks that were read earlier may end before that later
-        // record, and the log would then have neither record.
+        // If the source log has been compacted, invalidate the pending attempts to choose the offsets at which a
+        // failover ends the logs. These attempts use high watermarks that were read earlier. Compaction may have
+        // removed a record in favor of a newer record with the same key, above such a high watermark. A failover at
+        // that high watermark would lose both records.
         if read.hasGaps || isCompacted { generationNumber += 1 }
         if read.hasGaps { noteGap(in: response, rules: rules, now: now) }
         check?.skip(to: response.logStartOffset)
@@ -288,9 +301,9 @@ package struct PartitionCopy {
 
     /// Handles an offset gap that compaction has left in the source cluster's log.
     ///
-    /// A tombstone or a transaction marker that was written after `caughtUpTime` stays in the source's log for
-    /// `delete.retention.ms`. If the mirror's lag is below both `delete.retention.ms` and `trustedLagMax`, the mirror
-    /// has therefore missed no tombstone and no marker. With a larger lag, this method starts a `TombstoneCheck`.
+    /// The source keeps each tombstone and transaction marker for `delete.retention.ms`, so a mirror with a smaller lag
+    /// has missed none of them. If the lag has reached `delete.retention.ms` or the fixed limit `trustedLagMax`, this
+    /// method starts a check for missed tombstones.
     private mutating func noteGap(in response: Response, rules: GapRules, now: Timestamp) {
         check?.extendSearch(to: response.highWatermark)
         let trustedLag = min(rules.tombstoneRetention, Self.trustedLagMax)
@@ -303,8 +316,9 @@ package struct PartitionCopy {
     /// transaction that began below the source's last stable offset.
     private mutating func checkMarkers(with response: Response) {
         let stable = response.lastStableOffset
-        // Skip the check if the last stable offset equals the log start offset. The last stable offset never falls
-        // below the log start offset, so a transaction that began earlier may then still be open in the source.
+        // Report no missing marker if the source's last stable offset equals its log start offset. In that case, an
+        // older transaction may still be open in the source, because Kafka never reports a last stable offset below the
+        // log start offset.
         guard position >= response.highWatermark, stable > response.logStartOffset,
             let transaction = tracker.progress.openTransactions.first(where: {
                 $0.offsets.lowerBound < stable
@@ -330,13 +344,16 @@ package struct PartitionCopy {
 
     // MARK: Deleted records
 
-    /// Returns the batches that fill the offset gap after the source cluster has deleted records that were not copied
-    /// yet. The gap reaches from the local log's end to the source's log start offset.
+    /// Returns the batches that fill an offset gap in the local log. The gap arises when the source cluster deletes
+    /// records before the mirror has copied them. It reaches from the local log's end to the source's log start offset.
     ///
     /// The deleted records may have included the markers of transactions that are open in the local log. These
     /// transactions would block `read_committed` consumers forever, so the result has an abort marker for each of them.
     /// If the source's log is empty, the result also has an empty batch that advances the local log to the source's end
-    /// offset. The next failover cut moves the local log start offset past all of the returned batches.
+    /// offset.
+    ///
+    /// When the mirror next stores its failover offsets, the local log start offset moves past all of the returned
+    /// batches.
     private mutating func gapFillingBatches(
         from old: LogProgress, to start: Offset, before batches: SharedBytes, now: Timestamp
     ) -> [SharedBytes] {
@@ -349,8 +366,8 @@ package struct PartitionCopy {
                 offset: old.position + Int64(index), leaderEpoch: epoch)
         }
         let end = old.position + Int64(filler.count)
-        // The abort markers must end before the first fetched batch. That batch can begin below `start`, because the
-        // source's log start offset can lie inside a batch.
+        // The abort markers in `filler` must fit into the offsets below both `start` and the first fetched batch. That
+        // batch can begin below `start`, because the source's log start offset can lie inside a batch.
         let limit =
             batches.isEmpty
             ? start : Offset(Int64(bitPattern: batches.integer(at: 0, as: UInt64.self)))
@@ -378,15 +395,17 @@ package struct PartitionCopy {
     }
 }
 
-/// The committed group offsets in one partition of `__consumer_offsets`, up to one position of that partition.
+/// The consumer group offsets that result from reading one partition of `__consumer_offsets` up to `position`.
 package struct OffsetsSnapshot {
     fileprivate let tracker: LogTracker
 
     var position: Offset { tracker.progress.position }
     var count: Int { tracker.groupOffsetCount }
 
-    /// Returns the group offsets of the snapshot, updated with the offset commits of the transactions in
-    /// `transactions`. These transactions have ended after the snapshot was taken.
+    /// Returns the consumer group offsets that this `OffsetsSnapshot` holds, with the offset commits of `transactions`
+    /// applied on top.
+    ///
+    /// - Parameter transactions: Transactions that ended after this snapshot was taken.
     func offsets(including transactions: [TransactionPart]) -> [GroupPartition: GroupOffset] {
         tracker.groupOffsets(including: transactions)
     }

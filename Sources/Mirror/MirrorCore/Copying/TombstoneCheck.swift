@@ -30,25 +30,27 @@ package struct TombstoneCheck {
     private var removed = LatestValues()
     /// The end offset of the records that the current pass over the log checks.
     private var passEnd: Offset
-    /// The offset up to which the check searches for later records with the keys in `removed`. This offset is a high
-    /// watermark of the source cluster, so any record that has replaced a removed record lies below this offset.
+    /// The offset at which the search for replacement records ends. For each record that compaction has removed in the
+    /// source cluster, the check searches for a later record with the same key. The value is a high watermark of the
+    /// source cluster, so every such later record lies below this offset.
     private var searchEnd = Offset.zero
-    /// The offset of a record whose tombstone seemed to be missing in the previous pass over the log. A second pass
-    /// must confirm that result.
+    /// The offset of a local record that the source cluster seems to have deleted with a tombstone that the mirror
+    /// never copied. The previous pass over the log has found this record, and the current pass must confirm the
+    /// finding.
     private var suspect: Offset?
 
     package init(below end: Offset, keysMax: Int = 1 << 18) {
         (checkedEnd, passEnd, self.keysMax) = (end, end, keysMax)
     }
 
-    /// Extends the search for later records with the same key up to `highWatermark`, because the newest record of a
-    /// compacted key can lie anywhere below that offset.
+    /// Raises the end of the search to `highWatermark`. For each record that compaction has removed, the check searches
+    /// for a later record with the same key. That later record can be anywhere below the high watermark.
     mutating func extendSearch(to highWatermark: Offset) {
         searchEnd = max(searchEnd, highWatermark)
     }
 
-    /// Moves the check past the records below a log start offset. These records need no check, because the mirror also
-    /// deletes them from the local log.
+    /// Makes the tombstone check skip the records below the log start offset `start`. These records need no check,
+    /// because the mirror also deletes them from the local log.
     package mutating func skip(to start: Offset) {
         if start > position { (position, removed) = (start, LatestValues()) }
     }
@@ -101,16 +103,16 @@ package struct TombstoneCheck {
         return offsets
     }
 
-    /// Returns the result of the check so far. If the current pass over the log has ended without a final result, this
-    /// method starts the next pass.
+    /// Returns the current result of the check for missed tombstones. If a pass over the log has ended without a final
+    /// result, this method starts the next pass.
     package mutating func conclude() -> Verdict {
         guard position >= passEnd, removed.isEmpty || position >= searchEnd else { return .pending }
         let first = removed.firstRetainedOffset
         if let first, first == suspect { return .missed(first) }
         guard first != nil || passEnd < checkedEnd else { return .passed }
-        // Start another pass over the log. A tombstone that seems to be missing must be confirmed by that pass, because
-        // the destination cluster's compaction may have removed both the record and its tombstone during the previous
-        // pass.
+        // Start another pass over the log. If the local log seemed to lack a record's tombstone, the new pass must
+        // confirm that result. The result can be wrong, because local compaction may have removed both the record and
+        // its tombstone while the previous pass was running.
         (position, suspect) = (first ?? passEnd, first)
         (removed, passEnd) = (LatestValues(), checkedEnd)
         return .pending

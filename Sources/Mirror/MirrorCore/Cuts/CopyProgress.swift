@@ -5,12 +5,14 @@ package import Model
 /// The progress of the mirror in copying one partition. The mirror's coordinator uses this progress to choose the
 /// partition's failover cut, which is the offset at which a failover would end the log.
 package struct CopyProgress {
-    /// The lag at which a partition counts as lagging. The mirror's coordinator does not wait for a lagging partition,
-    /// and computes that partition's failover cut later.
+    /// A partition counts as lagging if its copy is at least this far behind the source cluster. The mirror's
+    /// coordinator does not wait for a lagging partition. It decides later at which offset a failover would end that
+    /// partition's log.
     package static let lagMax = Duration.seconds(2)
 
-    /// A version number that changes whenever the high watermarks that were read from the source cluster so far can no
-    /// longer be used to compute a failover cut. The value is nil if the partition cannot get a cut at present. See
+    /// A version number for the computation of the partition's failover offset, at which a failover would end the log.
+    /// When the number changes, the high watermarks that were read earlier from the source cluster can no longer be
+    /// used for that computation. The value is nil while no failover offset can be computed. See
     /// `PartitionCopy.generation`.
     let generation: Int64?
     let position: Offset
@@ -26,8 +28,8 @@ package struct CopyProgress {
     /// `__consumer_offsets`.
     private(set) var inputTopics: [ProducerID: Set<Identifier>] = [:]
 
-    /// Creates the progress for a partition of the source cluster's `__consumer_offsets`. The mirror's coordinator
-    /// reads such a partition, but does not copy its records to a local log.
+    /// Creates a `CopyProgress` that describes how far the mirror has read a partition of the source cluster's
+    /// `__consumer_offsets`. The mirror's coordinator reads that topic, but does not copy its records to a local log.
     package init(_ copy: PartitionCopy, now: Timestamp) {
         (generation, position, committedEnd) = (copy.generation, copy.position, copy.position)
         (maxProducerID, transactions, dataEnd) = (

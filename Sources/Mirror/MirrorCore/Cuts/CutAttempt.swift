@@ -9,7 +9,8 @@ package import Model
 /// start offsets. The coordinator then reads all high watermarks of the source several times, and adds each reading as
 /// a `HighWatermarkReading`.
 package struct CutAttempt {
-    /// The group offsets that were read before the first reading of the high watermarks.
+    /// The source cluster's consumer group offsets. The mirror reads them before it reads any high watermark for this
+    /// attempt.
     package enum GroupOffsets {
         /// The group offsets that were read from each partition of `__consumer_offsets`. `isComplete` is false if a
         /// partition is missing or outdated.
@@ -20,32 +21,35 @@ package struct CutAttempt {
     }
 
     struct HighWatermarkReading {
-        /// The producers for which the source cluster was not writing any transaction marker at one moment between the
-        /// previous reading of the high watermarks and this reading. See `ConsistentCut`.
+        /// The producers for which the source cluster's transaction coordinators were not writing transaction markers.
+        /// The coordinators reported this state after the previous request for the high watermarks, and before the
+        /// request that returned `highWatermarks`. See `ConsistentCut`.
         let producersWithoutPendingMarkers: Set<ProducerID>
         let highWatermarks: [TopicPartition: Offset]
     }
 
-    /// A time before the first reading of the high watermarks.
+    /// The time at which this attempt started. The attempt reads the source cluster's high watermarks only after this
+    /// time.
     let time: Timestamp
     /// All partitions that the source cluster had during this attempt to find a failover cut, including the partitions
     /// that could not be read.
     let sourcePartitions: Set<TopicPartition>
     let groupOffsets: GroupOffsets
     let logStarts: [TopicPartition: Offset]
-    /// The partitions for which this attempt can still yield a failover cut. Each entry has the values of
-    /// `CopyProgress.generation` and `CopyProgress.position` at the start of the attempt.
+    /// The partitions for which this `CutAttempt` can still determine a failover offset. Each entry stores the
+    /// generation and the position that the partition's `CopyProgress` had when the `CutAttempt` was created.
     private var copies: [TopicPartition: (generation: Int64, position: Offset)] = [:]
     private(set) var readings: [HighWatermarkReading] = []
-    /// The sequence number of this attempt to find a failover cut. `CutHistory` assigns ascending numbers.
+    /// The sequence number of this `CutAttempt`. `CutHistory` numbers the attempts in ascending order.
     var number = 0
-    /// True if the requests for the high watermarks were sent without waiting for the previous responses. The order in
-    /// which the source cluster's brokers executed these requests is then inferred from an assumption about the network
-    /// delay (see `PipelinedReadings`).
+    /// True if this attempt relies on an assumed minimum network delay. The assumption is needed if the requests for
+    /// the high watermarks were sent without waiting for the previous responses. The mirror then uses the delay to
+    /// infer the order in which the source cluster executed these requests (see `PipelinedReadings`).
     package var assumesLinkDelay = false
-    /// The source cluster's high watermarks from just before the last topology check. In a topology check, all source
-    /// brokers confirm that the partitions and their leaders are unchanged. The value is set if this attempt relies on
-    /// that earlier check, and is nil if a new check follows after this attempt has read the high watermarks.
+    /// The source cluster's high watermarks from just before the latest metadata check. In that check, all source
+    /// brokers have confirmed that the partitions and their leaders are unchanged.
+    ///
+    /// The value is nil if the mirror will check the metadata again after this attempt has read the high watermarks.
     package var confirmedHighWatermarks: [TopicPartition: Offset]?
 
     package init(
@@ -67,11 +71,11 @@ package struct CutAttempt {
     package var partitions: [TopicPartition] { copies.keys.sorted() }
     package var readingCount: Int { readings.count }
 
-    /// Adds a reading of the high watermarks. This attempt can no longer yield a failover cut for a partition whose
-    /// high watermark is missing or has decreased.
+    /// Adds the result of one request for the source cluster's high watermarks. If a partition's high watermark is
+    /// missing or has decreased, this attempt no longer computes a failover offset for that partition.
     ///
-    /// - Parameter producersWithoutPendingMarkers: The producers for which no transaction marker was being written,
-    ///   according to a request between the previous reading and this reading.
+    /// - Parameter producersWithoutPendingMarkers: The producers for which no transaction marker was being written at
+    ///   some moment between the previous request and this request.
     package mutating func receive(
         highWatermarks: [TopicPartition: Offset], producersWithoutPendingMarkers: Set<ProducerID>
     ) {
@@ -85,8 +89,9 @@ package struct CutAttempt {
                 highWatermarks: highWatermarks))
     }
 
-    /// Returns true if, after this attempt has read the high watermarks, all source brokers must confirm that the
-    /// partitions and their leaders are unchanged. This confirmation matters for partitions with transactions.
+    /// Returns true if the mirror must ask all source brokers to confirm that the partitions and their leaders are
+    /// unchanged. The mirror asks after it has read the high watermarks. Without this confirmation, the mirror could
+    /// miss a transaction's writes to a new partition or to a new leader.
     ///
     /// The result is always true if the mirror lags in a partition, because the records that have not been copied yet
     /// may contain that partition's first transaction.
@@ -98,9 +103,12 @@ package struct CutAttempt {
             }
     }
 
-    /// Returns true if a partition may have a transaction that had not ended when the source's brokers last confirmed
-    /// the list of partitions and their leaders. Such a transaction may also have written to a new partition or to a
-    /// new leader, whose high watermark this attempt has not read.
+    /// Returns true if `partition` may have a transaction that is newer than the last check of the source cluster's
+    /// metadata, or that was still open during that check. In that check, the source's brokers confirm the list of
+    /// partitions and their leaders.
+    ///
+    /// Since the check, such a transaction may also have written to a new partition or to a new leader. This
+    /// `CutAttempt` has not read the high watermark of that partition or leader.
     private func hasUnconfirmedTransactions(in partition: TopicPartition, _ copy: CopyProgress)
         -> Bool
     {
@@ -130,19 +138,22 @@ package struct CutAttempt {
         }
     }
 
-    /// The result of checking whether a partition has been copied far enough for this attempt to yield a failover cut.
+    /// Whether the mirror has copied enough of a partition for this attempt to choose the partition's failover offset.
+    /// That is the offset at which a failover would end the partition's log.
     enum Status {
-        /// The destination cluster has copied and committed the partition's records up to the last high watermark that
-        /// this attempt has read from the source cluster.
+        /// The destination cluster has copied and committed the partition's records up to the source's high watermark.
+        /// This `CutAttempt` uses the latest high watermark that it has read.
         case reached
         case behind
-        /// The attempt cannot yield a failover cut for the partition, for one of these reasons:
+        /// This `CutAttempt` cannot provide the offset at which a failover would end the partition's log. The possible
+        /// reasons are:
         ///
-        /// - The source partition was unreadable.
-        /// - When the attempt began, the local log had not been compared with the source cluster's log.
-        /// - Since the attempt began, the mirror has read an offset gap, or another leader has taken over the copying.
-        /// - The partition has new transactions, and the source's brokers have not confirmed the list of partitions and
-        ///   their leaders after this attempt.
+        /// - The mirror could not read the source partition.
+        /// - When the attempt began, the mirror had not yet compared the local log with the source cluster's log.
+        /// - Since the attempt began, the mirror has found a gap in the source partition's offsets.
+        /// - Since the attempt began, another leader has taken over the copying.
+        /// - The partition has new transactions, which may also have written to partitions or leaders that the attempt
+        ///   does not know (see `hasUnconfirmedTransactions`).
         case invalid
     }
 
@@ -154,11 +165,11 @@ package struct CutAttempt {
         return copy.committedEnd >= end ? .reached : .behind
     }
 
-    /// Returns true if a partition has not been copied up to this attempt's high watermark yet, but can still get a
-    /// failover cut from this attempt.
+    /// Returns true if this attempt to find failover offsets is still waiting for the mirror to copy `partition` up to
+    /// the source's high watermark. Returns false if the attempt is no longer valid for the partition.
     ///
-    /// The result can be true even while `copy.generation` is nil. After each reconnection, `generation` is nil until
-    /// the local log has been compared with the source cluster's log, and then returns to its former value.
+    /// A nil `copy.generation` does not invalidate the attempt, because the value is temporarily nil after each
+    /// reconnection. The former value returns once the mirror has compared the local log with the source cluster's log.
     func isPending(for partition: TopicPartition, _ copy: CopyProgress) -> Bool {
         guard let initial = copies[partition]?.generation, copy.generation ?? initial == initial
         else { return false }

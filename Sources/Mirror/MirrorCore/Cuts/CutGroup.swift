@@ -11,15 +11,17 @@ package import Model
 struct CutGroup {
     /// The topics in the order of their names.
     var topics: [MirroredTopic]
-    /// The only partition of this `CutGroup`, if no transactional producer uses that partition's topic. The value is
-    /// nil if the `CutGroup` consists of whole topics that transactional producers use.
+    /// The partition, if this group consists of a single partition of a topic that no transactional producer uses. Nil
+    /// for any other group, which contains all partitions of `topics`.
     var partition: TopicPartition?
     var producers: Set<ProducerID> = []
 
-    /// Divides topics into the sets of partitions whose failover cuts must be computed together.
+    /// Divides the partitions of `topics` into groups, so that no transaction spans two groups. The mirror computes the
+    /// failover offsets of a group's partitions together. A failover offset is the offset at which a failover would end
+    /// a log.
     ///
     /// - Parameter topicsByProducer: For each transactional producer, the topics to which the producer has written or
-    ///   for which it has committed group offsets.
+    ///   for which it has committed consumer group offsets.
     static func all(of topics: [MirroredTopic], topicsByProducer: [ProducerID: Set<Identifier>])
         -> [CutGroup]
     {
@@ -64,15 +66,17 @@ struct CutGroup {
     struct Member {
         let name: TopicPartition
         let key: PartitionKey
-        /// The end offset of the partition's failover cut in the cluster metadata.
+        /// The offset at which a failover would end the partition's log, as currently stored in the cluster metadata.
         let storedEnd: Offset
     }
 }
 
 extension MirroredTopicState {
-    /// True if the topic already had records when the mirror began to copy it, and has not received its first failover
-    /// cut yet. The value is false for a topic that was created in the source cluster after the mirror's newest cut,
-    /// because such a topic counts as empty at that cut.
+    /// True if the mirror is still copying the topic's initial records, so that the topic has no failover offsets yet.
+    /// The failover offsets are the offsets at which a failover would end the topic's logs.
+    ///
+    /// The value is false for a topic that was created in the source cluster after the mirror computed its newest
+    /// failover offsets. A failover treats such a topic as empty.
     var isInFirstCopy: Bool { !hasCut && !isInCut }
 }
 

@@ -11,37 +11,44 @@ package import Model
 /// stored in the metadata. The history is not persistent. A new coordinator starts without attempts, and the stored
 /// cuts remain valid.
 package struct CutHistory {
-    /// The sequence number and the time of the `CutAttempt` from which a partition's newest failover cut was computed.
+    /// The sequence number and the time of the `CutAttempt` that determined the offset at which a failover would
+    /// currently truncate a partition.
     struct Completion {
-        /// The sequence number of the last `CutAttempt` whose high watermarks were used for the partition's newest
-        /// failover cut. The next cut is computed only from later attempts, so that the next cut includes every
-        /// transaction that the newest cut includes.
+        /// The sequence number of the last `CutAttempt` that was used to compute the partition's failover offset (the
+        /// offset at which a failover would end the log). The next failover offset is computed only from later
+        /// attempts, so that it keeps every transaction that the current failover offset keeps.
         let number: Int
-        /// The time of the partition's failover cut, or nil if the history does not know that time.
+        /// The latest time at which the partition's failover offset is known to have been up to date, or nil if that
+        /// time is unknown. The failover offset is the offset at which a failover would end the log.
         let time: Timestamp?
     }
 
-    /// The transactional producers of a source partition that has not been copied completely, according to
-    /// DescribeProducers requests.
+    /// The result of the DescribeProducers requests for one source partition that the mirror has not copied completely.
+    /// The result lists the partition's transactional producers.
     struct Description {
         var producers: Set<ProducerID>?
-        /// The sequence number of the newest `CutAttempt` at the time when `producers` was read.
+        /// The number of the mirror's latest attempt to find failover offsets (`CutAttempt.number`) at the time when
+        /// the DescribeProducers result in `producers` was read.
         var attemptNumber = 0
         /// The time of the first failed request since the last successful request.
         var failingSince: Instant?
     }
 
-    /// The maximum number of `CutAttempt` values that one search for a failover cut tries for a set of partitions. The
-    /// search starts with the newest usable attempt, and tries older attempts only if the newer attempts yield no cut.
+    /// The maximum number of `CutAttempt` values that one search for failover offsets examines. Each `CutAttempt` holds
+    /// the offsets that were read from the source cluster at one time. The search starts with the newest usable value,
+    /// and continues with older values only until it finds offsets that split no transaction.
     static let startsMax = 6
-    /// `attemptsMax` limits the number of stored attempts to find a failover cut. `entriesMax` limits the total number
-    /// of partitions and group offsets in these attempts. If a limit is exceeded, the history drops the attempts that
-    /// are closest in time to their neighbors. A lagging partition then gets new cuts less often. The limits never
-    /// reduce the history below `startsMax + 2` attempts.
+    /// The size limits of the history. `attemptsMax` limits the number of stored `CutAttempt` values, each of which
+    /// holds the offsets that were read from the source cluster at one time. `entriesMax` limits the total number of
+    /// partitions and group offsets in these values.
+    ///
+    /// If a limit is exceeded, the history drops the values that are closest in time to their neighbors. The failover
+    /// offset of a lagging partition then advances less often. The limits never reduce the history below `startsMax +
+    /// 2` values.
     package static let attemptsMax = 300
     private static let entriesMax = 250_000
 
-    /// The stored attempts to find a failover cut, oldest first.
+    /// The stored attempts to find consistent offsets for a failover, oldest first.
     private(set) var attempts: [CutAttempt] = []
     private(set) var completions: [PartitionKey: Completion] = [:]
     private(set) var descriptions: [TopicPartition: Description] = [:]
@@ -50,8 +57,8 @@ package struct CutHistory {
 
     package var attemptCount: Int { attempts.count }
 
-    /// A warning for the operator if a recent failover cut may rely on an assumption about the network delay to the
-    /// source cluster's brokers (see `PipelinedReadings`). Otherwise the value is nil.
+    /// A warning for the operator, or nil. The warning says that recent failover offsets are transactionally consistent
+    /// only if the network delays to the source cluster's brokers are nearly equal (see `PipelinedReadings`).
     package var linkDelayWarning: String? {
         guard attempts.contains(where: \.assumesLinkDelay) else { return nil }
         return
@@ -59,8 +66,9 @@ package struct CutHistory {
             + "brokers differ by at most 10 ms."
     }
 
-    /// Appends an attempt to find a failover cut, after all its high watermarks have been read. Drops the old attempts
-    /// that no partition still needs.
+    /// Adds `attempt` to the history, and drops the old attempts that no partition needs any more. An attempt holds the
+    /// source cluster's high watermarks from which the mirror tries to compute the log end offsets for a failover. The
+    /// caller must have finished reading these high watermarks.
     ///
     /// - Parameter topics: The topics that are being copied.
     package mutating func append(
@@ -80,8 +88,9 @@ package struct CutHistory {
         attempts.removeFirst(max(0, (firstPending ?? attempts.count - 1) - Self.startsMax))
         let fitting = Self.entriesMax / max(attempt.entryCount, 1)
         while attempts.count > max(min(fitting, Self.attemptsMax), Self.startsMax + 2) {
-            // Never drop the newest `startsMax` attempts. If the high watermarks of one attempt are not enough to
-            // compute a failover cut, the computation also needs the attempts that followed shortly afterwards.
+            // Drop the `CutAttempt` that is closest in time to its neighbors, but keep the newest `startsMax` attempts.
+            // These attempts must stay together, because computing the failover offsets can require the high watermarks
+            // of several consecutive attempts.
             let spans = (1..<attempts.count - Self.startsMax).map {
                 (index: $0, span: attempts[$0 + 1].time - attempts[$0 - 1].time)
             }
@@ -90,9 +99,10 @@ package struct CutHistory {
     }
 
     /// Stores the transactional producers that DescribeProducers has returned for the source cluster's partitions. The
-    /// requests must have been sent after the newest `CutAttempt` was appended.
+    /// caller must have sent the DescribeProducers requests after it added the newest `CutAttempt` to this history.
     ///
-    /// - Parameter requested: The partitions that were requested. A partition without a result could not be read.
+    /// - Parameter requested: The partitions in the requests. If a requested partition is missing from `producers`, the
+    ///   request for that partition has failed.
     package mutating func receive(
         producers: [TopicPartition: Set<ProducerID>], of requested: [TopicPartition], now: Instant
     ) {
@@ -108,17 +118,17 @@ package struct CutHistory {
         }
     }
 
-    /// Records that `cut` has been stored in the cluster metadata, so that no later failover cut is computed from older
-    /// high watermarks.
+    /// Records that the failover offsets in `cut` have been stored in the cluster metadata. From now on, the mirror
+    /// must not compute failover offsets from high watermarks that are older than those used for `cut`.
     package mutating func recordStored(_ cut: MirrorCut) {
         completions.merge(cut.attempts) { $1 }
-        // These partitions have been copied up to the newest high watermarks, so their local logs show all their
-        // producers. The DescribeProducers results are no longer needed.
+        // Discard the DescribeProducers results of the partitions in `cut.dataEnds`. The mirror has copied these
+        // partitions up to the newest high watermarks, so it can now find their producers in the local logs.
         for partition in cut.dataEnds.keys { descriptions[partition] = nil }
     }
 
-    /// Records that the stored failover cuts of `topics` are still current at `time`, because the source cluster's
-    /// partitions had not changed until then.
+    /// Records that the source cluster's partitions of `topics` did not change until `time`. The stored failover
+    /// offsets of these topics were therefore still up to date at that time.
     package mutating func recordUnchanged(of topics: [MirroredTopic], until time: Timestamp) {
         let ids = Set(topics.map(\.id))
         for (key, completion) in completions where ids.contains(key.topicID) {
@@ -127,16 +137,18 @@ package struct CutHistory {
         }
     }
 
-    /// Records that the request to store `cut` has failed. The controller may still have applied that request, so no
-    /// later failover cut may be computed from older high watermarks.
+    /// Records that the request to store the failover offsets `cut` has failed. The controller may have stored these
+    /// offsets despite the failure. Future failover offsets must therefore not be based on high watermarks that were
+    /// read before the high watermarks of `cut`.
     package mutating func recordUnconfirmed(_ cut: MirrorCut) {
         for (key, completion) in cut.attempts {
             completions[key] = Completion(number: completion.number, time: completions[key]?.time)
         }
     }
 
-    /// Returns the lowest offset in a partition of `__consumer_offsets` from which a stored `CutAttempt` needs the
-    /// transactions. The transactions that ended below this offset can be forgotten.
+    /// Returns the offset in a partition of `__consumer_offsets` below which the mirror can forget completed
+    /// transactions. No stored attempt to compute failover offsets (`CutAttempt`) needs a transaction that ended below
+    /// this offset. Returns nil if no stored attempt uses the partition.
     package func firstNeededOffset(of partition: TopicPartition) -> Offset? {
         attempts.lazy.compactMap { $0.snapshots[partition]?.position }.min()
     }

@@ -7,30 +7,33 @@ package import Model
 /// (decision 0501). For each set of partitions that transactions connect (`CutGroup`), it selects the newest
 /// `CutAttempt` whose high watermarks the mirror has copied.
 package struct CutSelection {
-    /// The reason why a set of partitions (`CutGroup`) gets no new failover cut.
+    /// The reason why the mirror cannot select new failover offsets for a set of partitions (`CutGroup`).
     package enum Obstacle: Equatable {
         /// The destination has not committed this partition's records up to the high watermark that was read from the
         /// source cluster.
         case behind(TopicPartition)
-        /// The newest offsets that were read from the source cluster cannot be used for this partition, for example
-        /// because the partition was unreadable. See `CutAttempt.Status.invalid`.
+        /// The mirror cannot compute this partition's failover offset from its latest reading of the source cluster's
+        /// offsets. For example, the source partition was unreadable. `CutAttempt.Status.invalid` lists the causes.
         case invalid(TopicPartition)
         /// The source cluster's high watermark of this partition is below the stored failover cut.
         case belowStoredCut(TopicPartition)
-        /// The high watermarks must be read again to decide whether the failover cut includes this producer's
-        /// transaction.
+        /// The mirror cannot decide yet whether a failover would keep this producer's transaction. The source cluster's
+        /// high watermarks must be read again first.
         case undecided(TopicPartition, ProducerID)
-        /// A transaction may have written to this partition, whose producers are unknown.
+        /// The mirror does not know which transactional producers have written to this partition. A transaction in the
+        /// other partitions may therefore include this partition too.
         case unknownProducers(TopicPartition)
         /// A topic with transactions is not being copied, and the operator has not paused that topic.
         case notCopied(MirroredTopic)
     }
 
-    /// The time for which an unreadable source partition delays the failover cuts of all topics with transactions.
-    /// After that time, the partition delays only the topics that its known producers use.
+    /// How long an unreadable source partition keeps the mirror from choosing new failover offsets for any topic with
+    /// transactions. After this time, the mirror assumes that the partition has only the producers that it last saw
+    /// there. The partition then delays only the topics to which these producers write.
     package static let unreadableGracePeriod = Duration.seconds(5)
 
-    /// One reason for each set of partitions (`CutGroup`) that has no new failover cut.
+    /// The reasons why some partitions get no new failover offsets (the offsets at which a failover would end the
+    /// logs). The list has one reason for each affected `CutGroup` of partitions.
     package private(set) var obstacles: [Obstacle] = []
     /// True if a partition has not been copied up to the newest high watermark of the source yet, but has little lag
     /// and is likely to get there soon.
@@ -45,16 +48,19 @@ package struct CutSelection {
     private var producers: [TopicPartition: Set<ProducerID>] = [:]
     private var partitionWithUnknownProducers: TopicPartition?
     private var found = MirrorCut()
-    /// The results of each `CutAttempt` that has yielded a failover cut, keyed by the attempt's index in the history. A
-    /// result lists the partitions whose cuts come from that attempt, and the transactions in `__consumer_offsets` that
-    /// these cuts include.
+    /// The partitions that have received new failover offsets, grouped by the snapshot of the source cluster's offsets
+    /// (`CutAttempt`) from which the failover offsets were computed. The key is the snapshot's index in
+    /// `history.attempts`.
+    ///
+    /// `offsetTransactions` lists the transactions in `__consumer_offsets` that a failover at these offsets would keep.
     private var completed:
         [Int: (
             partitions: Set<TopicPartition>, offsetTransactions: [TopicPartition: [TransactionPart]]
         )] =
             [:]
 
-    /// Computes the newest possible failover cuts from the attempts in `history`.
+    /// Computes the newest possible failover offsets, which are the offsets at which a failover splits no transaction.
+    /// The computation uses the source cluster's high watermarks that are recorded in `history`.
     ///
     /// - Parameters:
     ///   - topics: The mirror's topics that have not failed over, in the order of their names.
@@ -77,8 +83,8 @@ package struct CutSelection {
         }
     }
 
-    /// Returns the new failover cuts, together with the committed offsets that the source cluster's consumer groups had
-    /// at these cuts.
+    /// Returns the newly chosen offsets at which a failover would end the logs. The result also has the matching
+    /// committed offsets of the source cluster's consumer groups.
     package func makeCut() -> MirrorCut {
         var cut = found
         for (index, (partitions, transactions)) in completed {
@@ -119,8 +125,8 @@ package struct CutSelection {
             for id in ids { connected[id, default: []].insert(partition.topic) }
         }
         for copy in progress.values { connected.merge(copy.inputTopics) { $0.union($1) } }
-        // Group offsets that were fetched from the group coordinators do not show which transactional producer has
-        // committed them. Assume that every such producer has committed offsets for every topic that has group offsets.
+        // The group coordinators do not report which transactional producer has committed a group offset. Therefore
+        // assume that every transactional producer has committed offsets for every topic that has group offsets.
         if case .fetched(let offsets) = newest.groupOffsets {
             let inputs = Set(offsets.keys.map(\.partition.topic))
             connected = connected.mapValues { $0.union(inputs) }
@@ -142,9 +148,12 @@ package struct CutSelection {
             guard let since = description?.failingSince, now - since >= Self.unreadableGracePeriod
             else { return true }
             guard let state = states[partition.topic], state.phase != .paused else { return false }
-            // The partition has been unreadable for longer than the grace period, so assume that it has only its last
-            // known producers. The producers still count as unknown if the topic is new, or if the topic has
-            // transactions and the partition's producers were never read.
+            // DescribeProducers has been failing for this partition for longer than the grace period. Assume that the
+            // partition has no producers other than those that are already known. This assumption is not made in two
+            // cases:
+            //
+            // - The topic is new.
+            // - The topic has transactions, and the partition's producers were never read.
             let isNew = !state.hasCut && !state.isInFirstCopy
             return isNew
                 || state.hasTransactions && progress[partition] == nil
@@ -154,13 +163,13 @@ package struct CutSelection {
 
     // MARK: Groups
 
-    /// Computes the newest possible failover cut for a set of partitions. Returns nil on success, or the reason why the
-    /// partitions get no new cut.
+    /// Computes new failover offsets for the partitions in `group`. These are the offsets at which a failover would end
+    /// the logs. Returns nil on success, or the reason why the offsets cannot advance.
     private mutating func advance(_ group: CutGroup) -> Obstacle? {
         let copying = group.topics.filter(\.state.phase.isCopying)
         guard !copying.isEmpty else { return nil }
-        // The initial copy of a topic can take hours, so it must not keep the other topics from getting new failover
-        // cuts.
+        // The initial copy of a topic can take hours, so it must not keep the failover offsets of the other topics from
+        // advancing.
         let hasCut = copying.contains { !$0.state.isInFirstCopy }
         let missing = group.topics.first { topic in
             let state = topic.state
@@ -178,22 +187,25 @@ package struct CutSelection {
         return complete(established, of: group)
     }
 
-    /// Computes the newest possible failover cut for the topics `included`, which belong to `group`. Returns nil on
-    /// success, or the reason why the newest attempts yield no cut.
+    /// Computes the newest possible failover offsets for the topics `included`, which belong to `group`. The failover
+    /// offsets are the offsets at which a failover would end the logs. They are computed from the source cluster's high
+    /// watermarks, which `history.attempts` records.
+    ///
+    /// - Returns: Nil on success, or the reason why no new failover offsets could be computed.
     private mutating func complete(_ included: [MirroredTopic], of group: CutGroup) -> Obstacle? {
         let members = included.flatMap(group.partitions)
         let last = members.compactMap { history.completions[$0.key]?.number }.max() ?? 0
         let offsetsPartitions = group.producers.isEmpty ? [] : offsetsPartitions(of: group)
         var obstacle: Obstacle?
-        // The indexes of consecutive attempts whose high watermarks the mirror has reached in all `partitions`. A
-        // failover cut that is computed from the first of these attempts also uses the high watermarks of the later
-        // attempts.
+        // Each entry of `history.attempts` holds high watermarks that were read from the source cluster. `window` is a
+        // range of consecutive entries for which the mirror has copied all `partitions` up to these high watermarks.
+        // The failover offsets are computed from the oldest entry in the range, with the help of the newer entries.
         var window: (indexes: Range<Int>, partitions: [TopicPartition])?
         var startCount = 0
         for (index, attempt) in history.attempts.enumerated().reversed() {
             guard attempt.number > last, startCount < CutHistory.startsMax else { break }
-            // Ignore a partition that the source cluster created after this attempt read the high watermarks. The
-            // partition had no records at that time.
+            // `attempt` holds the source cluster's high watermarks at one point in time. Ignore the partitions that
+            // were created after that time, because they had no records yet.
             let existing = members.filter { attempt.sourcePartitions.contains($0.name) }
             let partitions =
                 existing.map(\.name) + offsetsPartitions.filter(attempt.sourcePartitions.contains)
@@ -209,9 +221,10 @@ package struct CutSelection {
             (window, startCount) = ((indexes, partitions), startCount + 1)
             if let undecided = addCut(of: partitions, attempts: indexes, producers: group.producers)
             {
-                // No cut can be computed from these high watermarks. If this attempt is the newest attempt whose high
-                // watermarks the mirror has reached, report why this attempt has failed. That reason replaces the
-                // earlier reason that the mirror has not reached the high watermarks of a later attempt.
+                // The high watermarks that this attempt has read yield no failover offsets. The loop visits the newest
+                // attempts first, and skips each attempt whose records the mirror has not copied yet. If this is the
+                // first attempt that was not skipped, report its failure instead of the reason for skipping the newer
+                // attempts.
                 if startCount == 1 { obstacle = undecided }
                 continue
             }
@@ -228,8 +241,11 @@ package struct CutSelection {
         return obstacle
     }
 
-    /// Returns a warning if the failover cut from the attempts at `indexes` may include only a part of a transaction,
-    /// because a source partition was unreadable. Returns nil if the producers of all partitions were known.
+    /// Returns a warning if the failover offsets may split a transaction because a source partition was unreadable.
+    /// Returns nil if the producers of all partitions were known.
+    ///
+    /// - Parameter indexes: The indexes of the entries in `history.attempts` from which the failover offsets were
+    ///   computed.
     private func uncertainty(ofCutAt indexes: Range<Int>) -> String? {
         let last = history.attempts[indexes.upperBound - 1]
         let unread = partitionsToDescribe.first {
@@ -261,14 +277,17 @@ package struct CutSelection {
             case .invalid: return .invalid(partition)
             }
         }
-        // The first high watermark that the attempt has read for a partition must not be below the partition's stored
-        // failover cut, because the destination's leaders no longer track the transactions that ended below that cut.
+        // Reject `attempt` if its first high watermark for a partition is below the partition's stored failover offset.
+        // The destination's leaders no longer track the transactions that ended below that offset.
         return members.first { attempt.readings[0].highWatermarks[$0.name] ?? .none < $0.storedEnd }
             .map { .belowStoredCut($0.name) }
     }
 
-    /// Computes a failover cut for `partitions` from the high watermarks of the attempts at `indexes`, and adds the cut
-    /// to the result. Returns nil on success, or the reason why these high watermarks do not determine a cut.
+    /// Computes the offsets at which a failover would end the logs of `partitions`, and adds these offsets to the
+    /// result. The computation uses the source cluster's high watermarks that are stored in
+    /// `history.attempts[indexes]`.
+    ///
+    /// - Returns: Nil on success. Otherwise, the reason why the offsets cannot be computed from these high watermarks.
     private mutating func addCut(
         of partitions: [TopicPartition], attempts indexes: Range<Int>, producers: Set<ProducerID>
     ) -> Obstacle? {
@@ -285,8 +304,8 @@ package struct CutSelection {
                 return .invalid(partition)
             }
         }
-        // Ignore the transactions that ended before the first of the attempts at `indexes` began, or that begin after
-        // the last high watermark of these attempts. Such transactions cannot affect the failover cut.
+        // Keep only the transactions that overlap the period in which the high watermarks were read. A transaction that
+        // ended before that period, or that begins after it, cannot affect the failover offsets.
         let logs = partitions.map { partition in
             let start =
                 attempt.snapshots[partition]?.position

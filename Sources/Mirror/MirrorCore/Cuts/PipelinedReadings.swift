@@ -1,17 +1,17 @@
 package import Model
 
-/// The responses to pipelined requests for the source cluster's high watermarks and transaction states, and the rule
-/// that determines their order of execution (decision 0503).
+/// Collects the responses to pipelined requests to the source cluster, and determines the order in which the source has
+/// executed these requests (decision 0503).
 ///
-/// A *reading* lists either all high watermarks of the source, or the producers for which no transaction marker is
-/// being written. A failover cut needs readings that the source has executed one after the other. If the coordinator
-/// waits for each response, two readings of the high watermarks are two round trips apart, which is too coarse for a
-/// producer that commits often with transaction version 1. The coordinator therefore starts a reading every `spacing`.
-/// It then keeps only the readings whose order is proven by the times of their requests and responses.
+/// A *reading* queries either all high watermarks of the source, or the producers for which no transaction marker is
+/// being written. To find failover offsets that split no transaction, the mirror needs readings that the source has
+/// executed one after the other. Waiting for each response would put two round trips between two readings of the high
+/// watermarks. That interval is too long if a producer commits often with transaction version 1. The mirror therefore
+/// starts a reading every `spacing`, without waiting. It keeps only the readings whose send and receive times prove
+/// their order.
 ///
-/// A request needs some time to reach a broker, and a response needs some time to return. The rule assumes that the
-/// sum of both times is never more than `margin` below the shortest round trip that was recently measured to any
-/// broker.
+/// The proof assumes a minimum network delay for a request and a response together. That minimum is the shortest
+/// recently measured round trip to any source broker, minus `margin`.
 package struct PipelinedReadings {
     package enum Reading {
         case highWatermarks([TopicPartition: Offset])
@@ -36,13 +36,13 @@ package struct PipelinedReadings {
     private struct Step {
         let reading: Reading
         let sent: Instant
-        /// The time at which the last of the source brokers has responded to this step's requests.
+        /// The time at which the last response to the requests for `reading` arrived from the source brokers.
         let received: Instant
     }
 
-    /// The number of pipelined queries (readings) of the source cluster in one attempt to find failover offsets. The
-    /// readings alternate between the high watermarks and the producers' transaction states. Both the first and the
-    /// last reading fetch the high watermarks.
+    /// The number of pipelined queries (readings) that the mirror sends to the source cluster in one attempt to find
+    /// failover offsets. The queries alternate between two kinds: one kind reads the high watermarks, and the other
+    /// kind reads the producers' transaction states. The first query and the last query both read the high watermarks.
     package static let readingCount = 9
     package static let spacing = Duration.milliseconds(25)
     /// The minimum round-trip time to the source cluster at which pipelining the requests is useful. With a shorter
@@ -60,17 +60,21 @@ package struct PipelinedReadings {
         steps.append(Step(reading: reading, sent: sent, received: received))
     }
 
-    /// Returns true if the order that `orderedReadings` returns may rely on the assumed minimum network delay. The
-    /// order needs no assumption if each response has arrived before the next request was sent.
+    /// Returns true if `orderedReadings` may have to assume a minimum network delay to determine the order in which the
+    /// source cluster has executed the requests. That assumption is needed only if a request was sent before the
+    /// response to the previous request had arrived.
     package func assumesLinkDelay(shortestRoundTrip: Duration) -> Bool {
         let sorted = steps.sorted { $0.sent < $1.sent }
         return shortestRoundTrip > Self.margin
             && zip(sorted, sorted.dropFirst()).contains { $0.received > $1.sent }
     }
 
-    /// Returns the high watermarks from those requests that the source cluster has provably executed one after the
-    /// other, in that order. Each element also lists the producers that had no transaction marker in flight at some
-    /// time between the previous element's request and this element's request.
+    /// Returns the high watermarks that the source cluster has reported, with one element for each request, oldest
+    /// first. A request is omitted unless the source is certain to have executed it after the previous element's
+    /// request.
+    ///
+    /// Each element also lists the producers that had no transaction marker in flight at some moment between those two
+    /// requests.
     package func orderedReadings(shortestRoundTrip: Duration)
         -> [(
             highWatermarks: [TopicPartition: Offset],

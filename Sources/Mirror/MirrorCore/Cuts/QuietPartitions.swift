@@ -10,8 +10,9 @@ package import Model
 package struct QuietPartitions {
     /// A partition counts as quiet once its high watermark has not changed for this long.
     private static let quietPeriod = Duration.seconds(5)
-    /// After a failed fetch, the mirror reads the offsets of all partitions with ListOffsets instead of Fetch for this
-    /// long. A source cluster that throttles the mirror's fetches therefore delays only a few of these offset queries.
+    /// The time for which the mirror stops using Fetch to read high watermarks after such a fetch has failed. During
+    /// this time, the mirror uses ListOffsets for all partitions. If the source cluster throttles fetches, this backoff
+    /// keeps the throttling from delaying every read of the high watermarks.
     private static let failureBackoff = Duration.seconds(30)
 
     private struct Entry {
@@ -25,8 +26,9 @@ package struct QuietPartitions {
 
     package init() {}
 
-    /// Returns the offset for a Fetch request that reads the high watermark of a *quiet* partition, which is a
-    /// partition without recent writes. Returns nil if the high watermark must be read with ListOffsets instead.
+    /// Returns the fetch offset to use if the mirror can read the partition's high watermark with a Fetch request.
+    /// Returns nil if the mirror must use ListOffsets instead. The mirror uses Fetch only for partitions without recent
+    /// writes.
     ///
     /// A new leader can return an outdated high watermark in a Fetch response, but not in a ListOffsets response
     /// (KIP-207). The first request in each leader epoch is therefore ListOffsets.
@@ -56,6 +58,7 @@ package struct QuietPartitions {
         }
     }
 
-    /// Records that a fetch has not returned the offsets of a quiet partition.
+    /// Records that a Fetch request has failed to return a partition's high watermark. The mirror then reads all high
+    /// watermarks with ListOffsets until `failureBackoff` has passed.
     package mutating func recordFailedFetch(now: Instant) { retryTime = now + Self.failureBackoff }
 }

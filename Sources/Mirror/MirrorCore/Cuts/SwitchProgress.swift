@@ -3,29 +3,32 @@ package import Model
 internal import InternalRecords
 
 /// The state machine that tracks a planned failover (`--switch`). It decides when the mirror may make the source
-/// cluster's topics read-only, and whether a failover cut has all records of the topics in the phase `switching`.
+/// cluster's topics read-only. It also decides when the mirror has copied all records of these topics, so that the
+/// failover can finish.
 ///
-/// The switch first waits for the transactions that were open when it began. Otherwise, one long transaction would
-/// block all producers until that transaction ends.
+/// Before the topics become read-only, the failover waits for the transactions that were open when it began. Otherwise,
+/// one long transaction would block all producers until that transaction ends.
 ///
-/// A read-only topic still receives transaction markers, because a transactional producer aborts its transaction after
-/// each rejected write and then tries again. The log end offsets of such a topic never stop growing. The last cut must
-/// therefore reach only the log end offsets that were read after the last data batch had arrived
-/// (docs/design/mirror.md).
+/// The log of a read-only topic can keep growing: a transactional producer aborts its transaction after each rejected
+/// write, and each abort appends a marker. The failover therefore does not wait for the newest log end offsets. It uses
+/// the first log end offsets that the mirror has read after the last data batch arrived (docs/design/mirror.md).
 package struct SwitchProgress {
-    /// The time for which the source cluster's topics must have been read-only before the mirror reads their final log
-    /// end offsets. A Kafka broker reports a new config shortly before its logs apply that config.
+    /// How long the mirror waits after the source cluster's topics have become read-only, before it reads their final
+    /// log end offsets. The wait is needed because a Kafka broker reports a new config shortly before its logs apply
+    /// that config.
     private static let fencePropagationDelay = Duration.seconds(1)
-    /// If a planned failover could not make a source topic read-only, it assumes that the producers have stopped once
-    /// no new record has arrived for this long.
+    /// How long a source topic must receive no new record before a planned failover assumes that the producers have
+    /// stopped. This wait applies only if the topic could not be made read-only.
     private static let quietTime = Duration.seconds(5)
 
     /// The time since which the source topics of the planned failover have been *quiet*: read-only, and without a new
     /// data batch. The value is nil if a topic that must be read-only is writable.
     private var quietSince: Instant?
-    /// The end offset of the last copied data batch in each partition, at the time of the latest failover cut.
+    /// For each partition, the end offset of the last data batch that the mirror has copied. The values date from the
+    /// time when the mirror last chose the offsets for a failover.
     private var dataEnds: [TopicPartition: Offset] = [:]
-    /// For each partition, the lowest log end offset that the source cluster has returned since `quietSince`.
+    /// For each partition, the lowest log end offset that the source cluster has returned since its topics became
+    /// read-only and stopped receiving data batches (`quietSince`).
     private var sourceEnds: [TopicPartition: Offset] = [:]
 
     /// The source cluster's high watermark of each partition when the planned failover (`--switch`) began.

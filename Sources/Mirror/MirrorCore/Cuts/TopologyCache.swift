@@ -1,26 +1,29 @@
 package import BackupCore
 package import Model
 
-/// A mirror's cache of the source cluster's partitions and leaders, and the schedule of the mirror's Metadata requests
-/// (decision 0520). A *poll* requests the metadata from one source broker. A *confirmation* requests the metadata from
-/// all source brokers, and succeeds if all of them return the same partitions and leaders.
+/// A mirror's cache of the source cluster's partitions and leaders. The cache also schedules the mirror's Metadata
+/// requests (decision 0520), which are of two kinds:
+/// - A *poll* requests the metadata from one source broker.
+/// - A *confirmation* requests the metadata from all source brokers. It succeeds if all of them return the same
+///   partitions and leaders.
 ///
-/// A Metadata response lists all partitions of the source cluster, so the mirror's coordinator reuses the confirmed
-/// metadata between two polls. `CutAttempt.needsConfirmation` decides whether new failover offsets need a new
-/// confirmation.
+/// A Metadata response is large, because it lists all partitions of the source cluster. The mirror's coordinator
+/// therefore reuses the confirmed metadata between two polls. `CutAttempt.needsConfirmation` decides when the metadata
+/// must be confirmed again.
 package struct TopologyCache {
-    /// The interval between two Metadata requests to a single source broker grows by this time for each partition of
-    /// the source cluster.
+    /// The time that each source partition adds to the interval between two polls. A poll is a Metadata request that
+    /// the mirror sends to one source broker.
     private static let pollIntervalPerPartition = Duration.milliseconds(5)
-    /// The mirror confirms its cached metadata by sending Metadata requests to all source brokers. The interval between
-    /// two confirmations grows by this time for each source partition, up to `confirmationIntervalMax`.
+    /// The time that each source partition adds to the interval between two confirmations, up to
+    /// `confirmationIntervalMax`. In a confirmation, the mirror checks its cached metadata by sending Metadata requests
+    /// to all source brokers.
     private static let confirmationIntervalPerPartition = Duration.milliseconds(2)
     private static let confirmationIntervalMax = Duration.seconds(2)
 
     private struct Confirmation {
         let topology: ClusterTopology
-        /// The source cluster's high watermarks, which the mirror read just before all source brokers returned
-        /// `topology`.
+        /// The source cluster's high watermarks. The mirror read them first, and then verified that all source brokers
+        /// return the same metadata (`topology`).
         let highWatermarks: [TopicPartition: Offset]
         let time: Instant
         /// The consumer group offsets that the mirror fetched from the group coordinators just before it confirmed
@@ -38,16 +41,16 @@ package struct TopologyCache {
 
     package init(_ settings: MirrorSettings) { self.settings = settings }
 
-    /// The source cluster's high watermarks, which the mirror read just before it last verified that all source brokers
-    /// return the same metadata. The value is nil if the cached metadata has not been verified in that way.
+    /// The source cluster's high watermarks from just before the latest metadata check. That check verifies that all
+    /// source brokers return the same metadata. Nil if the cached metadata has not passed such a check.
     package var confirmedHighWatermarks: [TopicPartition: Offset]? { confirmation?.highWatermarks }
 
     /// Returns true if the mirror can use the consumer group offsets of `attempt` without requesting the metadata from
     /// all source brokers again.
     ///
-    /// The result is false if the offsets that were fetched from the group coordinators have changed. A transaction may
-    /// have committed the new offsets, which an OffsetFetch response does not show. That transaction may also have
-    /// written to a new partition that the cached metadata lacks.
+    /// The result is false if OffsetFetch has returned different offsets than at the last metadata check. An
+    /// OffsetFetch response does not say whether a transaction has committed the offsets. Such a transaction may also
+    /// have written to a new partition that is missing from the cached metadata.
     package func covers(_ attempt: CutAttempt) -> Bool {
         attempt.fetchedOffsets == nil || attempt.fetchedOffsets == confirmation?.fetchedOffsets
     }
@@ -71,8 +74,10 @@ package struct TopologyCache {
         (readTime, self.partitionCount) = (now, partitionCount)
     }
 
-    /// Caches `topology` as confirmed by all source brokers. The brokers must have returned `topology` after `attempt`
-    /// had read its last high watermarks.
+    /// Caches the source cluster's partitions and leaders (`topology`), which all source brokers have confirmed.
+    ///
+    /// - Parameter attempt: The latest attempt to find failover offsets. This attempt must have finished reading the
+    ///   source's high watermarks before the brokers returned `topology`.
     package mutating func recordConfirmation(
         of topology: ClusterTopology, after attempt: CutAttempt, now: Instant
     ) {
@@ -85,9 +90,14 @@ package struct TopologyCache {
     /// Discards the cached metadata, so that the coordinator requests and confirms the metadata again.
     package mutating func invalidate() { (confirmation, readTime) = (nil, nil) }
 
-    /// Returns the interval between two searches for a failover cut. `start` is the time at which the previous search
-    /// began. If that search has requested the metadata from all source brokers, the interval grows with the number of
-    /// source partitions, unless the operator has set `mirror.cut.interval.ms`.
+    /// Returns how long the mirror waits between two searches for failover offsets (the offsets at which a failover
+    /// would end the logs).
+    ///
+    /// The result is normally the configured interval. It grows with the number of source partitions if the previous
+    /// search had to request the metadata from all source brokers. An explicit `mirror.cut.interval.ms` disables this
+    /// growth.
+    ///
+    /// - Parameter start: The time at which the previous search began.
     package func cutInterval(afterRoundAt start: Instant) -> Duration {
         guard !settings.isCutIntervalSet, let confirmation, confirmation.time >= start else {
             return settings.cutInterval

@@ -18,28 +18,31 @@ package struct FailoverPlan {
 
     /// The selected topics. The state of each topic has the offsets at which the failover will end the topic's logs.
     package private(set) var topics: [MirroredTopic] = []
-    /// A partition whose leader has not reported its progress, or nil if all leaders have reported. Such a partition
-    /// can keep only the records up to its stored failover cut.
+    /// One of the partitions whose leaders have not reported their progress, or nil if all leaders have reported. The
+    /// failover truncates such a partition to the failover offset that is stored in the metadata, even with
+    /// `--keep-copied`.
     package private(set) var unreportedPartition: TopicPartition?
     /// The topics that are known or assumed to lack records of the source cluster. A topic is known to lag if a
     /// partition leader has seen a source end offset beyond its own log end offset. A topic is assumed to lag if its
     /// initial copy has begun and is not known to have caught up.
     private(set) var laggingTopics: Set<TopicID> = []
-    /// A warning for each topic whose copy is older than the copied group offsets of another topic. If an application
-    /// consumes the other topic and writes to the older topic, the failover can lose the application's latest output.
+    /// Warnings that the failover can lose an application's latest output. The risk exists if the mirror has copied the
+    /// group offsets of an input topic up to a later time than the records of an output topic. The list has one warning
+    /// for each possible output topic with this risk.
     private var olderCopies: [String] = []
     private let choice: FailoverChoice
-    /// For each topic with transactions, the number of copied offsets beyond the failover cut. `period` is the time
-    /// span in which these records were written, if that time span is known.
+    /// For each topic with transactions, how far the mirror has copied beyond the offsets at which a failover splits no
+    /// transaction. `count` is the number of additional offsets. `period` is the time span in which their records were
+    /// written, or nil if it is unknown.
     private var offsetsBeyondCut: [(topic: Identifier, count: Int64, period: Duration?)] = []
-    /// For each producer ID, one line of text for each partition in which the producer has records beyond the failover
-    /// cut.
+    /// Descriptions of the records beyond the failover offsets (the offsets at which a failover splits no transaction),
+    /// by producer ID. A producer has one line of text for each partition in which it has such records.
     private var transactionsBeyondCut: [Int64: [String]] = [:]
 
     /// Plans the failover of the `selected` topics.
     ///
-    /// - Parameter progress: The progress reports of the partition leaders. The reports must include the transactions
-    ///   and the time ranges of the records' timestamps.
+    /// - Parameter progress: The progress reports of the partition leaders. The reports must describe the transactions
+    ///   in the copied records, and must include the ranges of the records' timestamps.
     package init(
         of selected: [MirroredTopic], by planner: MirrorPlanner, choice: FailoverChoice,
         progress: MirrorProgress, localTime: Timestamp
@@ -58,9 +61,9 @@ package struct FailoverPlan {
         }
         for var topic in selected {
             let state = topic.state
-            // Plan no new end offsets for a topic that has already failed over. Also skip a topic whose failback has
-            // not truncated the log yet, because that log still has records that differ from the source cluster's
-            // records.
+            // Do not plan where to end the logs of a topic that has already failed over. Also skip a topic that is
+            // being mirrored back to its original cluster, if its logs have not been truncated yet. These logs still
+            // have records that differ from the source cluster's records.
             if !state.phase.isDetached, state.phase != .logTruncation,
                 !state.partitions.contains(where: \.keepsOwnRecords)
             {
@@ -86,9 +89,9 @@ package struct FailoverPlan {
         }) {
             unreportedPartition = unreportedPartition ?? missing
         }
-        // A leader reports a negative `sourceEndOffset` if the source cluster's end offset is unknown. That happens if
-        // the topic is paused or has failed, or if the source has been unreachable since the leader's election. If the
-        // topic's initial copy has begun but not finished, assume in that case that the topic lags.
+        // A negative `sourceEndOffset` means that the leader does not know the source cluster's end offset. The topic
+        // is then paused or has failed, or the source has been unreachable since the leader's election. Such a topic
+        // counts as lagging if its initial copy has begun but not finished.
         let isFirstCopy =
             topic.state.isInFirstCopy
             && topic.state.partitions.allSatisfy { $0.sharedEndOffset == 0 }
@@ -102,21 +105,22 @@ package struct FailoverPlan {
             recordExcess(of: topic, reports, cutTime: cutTime, now: now)
             guard choice == .keepCopied else { return }
         } else if topic.name.isRepartitionTopic {
-            // A Kafka Streams repartition topic keeps no records beyond its failover cut. Kafka Streams produces these
-            // records again, because it resumes from the group offsets that were stored with the cut. The copy may also
-            // have gaps beyond the cut, because Kafka Streams deletes the records that it has processed.
+            // For a Kafka Streams repartition topic, discard the records after the stored failover offsets. Kafka
+            // Streams resumes from the matching group offsets, so it produces these records again. The discarded range
+            // may also be incomplete, because Kafka Streams deletes the records that it has processed.
             return
         }
         for report in reports {
             var cut = topic.state.partitions[Int(report.index)]
-            // With `--keep-copied`, the failover keeps all records up to the log end offset, because the producer state
-            // in the leader's report covers the log up to that offset. Otherwise, the failover keeps the records up to
-            // the high watermark, which is safer because every possible new leader has these records.
+            // By default, keep the records up to the high watermark, because every possible new leader has these
+            // records. With `--keep-copied`, keep the records up to the log end offset. The kept records then match the
+            // producer state that the leader has reported, which describes the whole log.
             let end = choice == .keepCopied ? report.logEndOffset : report.highWatermark
             guard end > cut.endOffset else { continue }
-            // The failover commits the open transaction of each producer in `committedProducerIDs`. Remove a producer
-            // from that list if its transaction already ends in the additional records up to `end`. Any transaction
-            // that this producer has open at `end` is a later transaction, which the failover must abort.
+            // The partition's failover offset moves forward to `end`. The failover commits the open transactions of
+            // `committedProducerIDs`, so remove each producer whose transaction ends between the old and the new
+            // offset. If such a producer has an open transaction at `end`, that is a later transaction, which the
+            // failover must abort.
             let stillOpen = report.producers.filter {
                 (0..<cut.endOffset).contains($0.openTransactionOffset)
             }
@@ -141,9 +145,12 @@ package struct FailoverPlan {
         return Timestamp(now.rawValue - lag)
     }
 
-    /// Adds a warning if the copy of `topic` is older than the copied group offsets of a topic in `inputs`. If an
-    /// application consumes that input topic and writes to `topic`, a failover could lose the application's latest
-    /// output. The mirror cannot detect whether such an application exists, unless the application uses transactions.
+    /// Adds a warning if a failover could lose the output of an application that consumes a topic in `inputs` and
+    /// writes to `topic`.
+    ///
+    /// The output is at risk if the mirror has copied the input topic's group offsets up to a later time than the
+    /// records of `topic`. After a failover, the application would then skip input records whose output was never
+    /// copied. The mirror cannot detect whether such an application exists, unless the application uses transactions.
     private mutating func compare(
         output topic: Identifier, copiedUntil copyTime: Timestamp,
         with inputs: [(name: Identifier, time: Timestamp)]
@@ -157,8 +164,8 @@ package struct FailoverPlan {
         )
     }
 
-    /// Counts the offsets and collects the transactions that a failover with `--exact` would remove from the logs of a
-    /// topic that has transactions. The failover's summary reports both to the operator.
+    /// Records what a failover with `--exact` would remove from the logs of a transactional topic: the number of
+    /// offsets, and the affected transactions. The failover's summary reports both to the operator.
     private mutating func recordExcess(
         of topic: MirroredTopic, _ reports: [ClusterMirrorReport.Partition], cutTime: Timestamp?,
         now: Timestamp
@@ -178,8 +185,9 @@ package struct FailoverPlan {
             }
             guard report.logEndOffset > cut.endOffset else { continue }
             count += report.logEndOffset - cut.endOffset
-            // Compute the period in which the records beyond the failover cut were written. Use the records' timestamps
-            // only if the lag is unknown, because these timestamps can be event times.
+            // A failover would remove the records beyond `cut.endOffset`. Estimate the time span in which they were
+            // written. Derive this time span from the mirror's replication lag if the lag is known. The records'
+            // timestamps are only a fallback, because they can be event times instead of write times.
             if let cutTime, report.isLagMeasured {
                 periods.append(max(now - cutTime - .milliseconds(report.lagMs), .zero))
             } else {

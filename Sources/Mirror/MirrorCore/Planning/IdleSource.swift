@@ -3,23 +3,25 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// The state of an idle source cluster, saved when a failover cut (the offsets at which a failover would end the logs)
-/// included all records of that cluster. This type decides whether that cut is still current (decision 0520).
+/// A saved state of an idle source cluster. The mirror saves this state when its failover offsets (the offsets at which
+/// a failover would end the logs) include all records of the source. This type decides whether these offsets are still
+/// current (decision 0520).
 ///
-/// The destination's leaders keep fetching from the source, and their fetches show whether a mirrored partition has
-/// changed. An idle mirror therefore needs no search for a new cut, and polls only for new topics, configs and ACLs.
+/// While the source is idle, the mirror need not search for new failover offsets, and polls only for new topics,
+/// configs and ACLs. The mirror still notices a change in a mirrored partition, because the destination's leaders keep
+/// fetching from the source.
 package struct IdleSource {
     package let topology: ClusterTopology
     private let phases: [TopicID: MirrorPhase]
     private let partitions: Set<TopicPartition>
     private let groupOffsets: [GroupPartition: GroupOffset]
 
-    /// Saves the state of the source cluster at `cut`, the offsets at which a failover would end the logs. Returns nil
-    /// during a planned failover. Also returns nil unless all of the following hold:
+    /// Captures the state of the source cluster at `cut`, which holds the offsets at which a failover would end the
+    /// logs. Returns nil during a planned failover. Also returns nil if any of these conditions is false:
     ///
-    /// - The cut reaches the newest high watermark of every copied partition.
-    /// - The cut has the offsets of all consumer groups.
-    /// - The cut is known to split no transaction.
+    /// - `cut` reaches the newest high watermark of every copied partition.
+    /// - `cut` includes the committed offsets of all consumer groups.
+    /// - `cut` is known to split no transaction.
     ///
     /// - Parameter topics: All topics of the mirror.
     package init?(at cut: MirrorCut, of topics: [MirroredTopic], in topology: ClusterTopology) {
@@ -36,14 +38,20 @@ package struct IdleSource {
         Dictionary(topics.map { ($0.id, $0.state.phase) }) { $1 }
     }
 
-    /// False if the mirror copies no partition, for example because all topics are paused.
-    package var hasPartitions: Bool { !partitions.isEmpty }
-
-    /// Returns an update that keeps the offsets of the stored failover cut, and only advances the cut's time. Returns
-    /// nil if a leader of this cluster has not confirmed that its partition is unchanged in the source cluster.
+    /// Returns an update that advances the timestamp of the stored failover offsets, without changing the offsets. The
+    /// destination cluster's leaders must have confirmed that every copied partition is unchanged in the source
+    /// cluster. Otherwise, this method returns nil.
     ///
     /// - Parameter queryTime: The time at which the query for `progress` was sent, which is before the leaders measured
     ///   their lags.
+    package var hasPartitions: Bool { !partitions.isEmpty }
+
+    /// Returns an update that gives the stored failover offsets a newer timestamp, and leaves the offsets unchanged.
+    /// The update requires a confirmation from each partition leader in this cluster that the source partition has not
+    /// changed. Returns nil if a confirmation is missing.
+    ///
+    /// - Parameter queryTime: The time at which `progress` was requested from the leaders. The leaders measured their
+    ///   lags after this time.
     package func renewedCut(
         of topics: [MirroredTopic], _ progress: MirrorProgress, queryTime: Timestamp
     ) -> MirrorCut? {
@@ -70,8 +78,8 @@ package struct IdleSource {
             && report.sourceStartOffset <= cut.logStartOffset
     }
 
-    /// Returns true if the source cluster's groups still have the same committed offsets in all mirrored partitions as
-    /// at the stored failover cut.
+    /// Returns true if the source cluster's consumer groups still have the committed offsets that the mirror has stored
+    /// for a failover. Only the mirrored partitions are compared.
     package func hasSameOffsets(as current: CutAttempt.GroupOffsets) -> Bool {
         var offsets: [GroupPartition: GroupOffset] = [:]
         switch current {

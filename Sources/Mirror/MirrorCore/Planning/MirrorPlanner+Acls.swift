@@ -93,15 +93,15 @@ extension MirrorPlanner {
         let scope: AclScope
         /// True if this mirror has created the ACL.
         let isCopied: Bool
-        /// True if this mirror is a failback, and the source cluster has deleted the ACL since the topic failed over to
-        /// that cluster. The ACL hashes that the source cluster stored during that failover show that it once had the
-        /// ACL.
+        /// True if the source cluster once had this ACL and has deleted it. Only a failback mirror, which copies topics
+        /// back to this cluster after a failover, can detect such a deletion. During the failover, the source cluster
+        /// stored a hash of each of its ACLs, and these hashes show which ACLs it had then.
         let isRevoked: Bool
-        /// True if the ACL is a DENY rule that overlaps with an ALLOW rule that the mirror has copied and does not
-        /// remove.
+        /// True if the ACL is a DENY rule that restricts a mirrored ALLOW rule, and that ALLOW rule stays in this
+        /// cluster. The mirror then keeps the DENY rule too.
         var restrictsKeptRule = false
 
-        /// True if the mirror removes the ACL.
+        /// True if the mirror must delete this ACL from the local cluster.
         var isObsolete: Bool {
             !scope.contains(.failedOver) && !restrictsKeptRule
                 && (isCopied || isRevoked && !scope.contains(.unmirrored))
@@ -119,8 +119,9 @@ extension MirrorPlanner {
         image.forEachAcl { id, rule in
             guard !source.contains(rule) else { return }
             let acl = ClusterMirrorChange.Acl(rule)
-            // Only an ACL that is relevant to the mirror can count as deleted in the source cluster. `acls` omits the
-            // source's irrelevant ACLs, so the absence of such an ACL proves nothing.
+            // `acls` contains only the source cluster's ACLs that the mirror copies. Any other ACL is missing from
+            // `acls` even if the source cluster still has it. `isRelevant` prevents such an ACL from counting as
+            // deleted in the source cluster.
             let isRevoked = hashes.contains(acl.stableHash) && isRelevant(acl, scopes)
             found.append(
                 LocalAcl(
@@ -138,14 +139,16 @@ extension MirrorPlanner {
 
     // MARK: Failbacks
 
-    /// The maximum total number of ACL hashes that a failover stores for all topics of a mirror. The limit keeps the
-    /// metadata change that finishes the failover far below the size limit of the metadata log.
+    /// The maximum number of ACL hashes for all topics of a mirror together. A failover records the hashes of the
+    /// existing ACLs in one metadata change (see `aclHashes(of:)`). This maximum keeps that change far below the size
+    /// limit of the metadata log.
     private static let aclHashesMax = 50_000
 
     /// Returns, for each of `topics`, the hashes of this cluster's ACLs that concern the topic (docs/design/mirror.md).
     /// A failover stores these hashes, so that a later failback can recognize the ACLs that were deleted in between.
-    /// The hashes of the topic ACLs come first, so that `aclHashesMax` omits the ACLs of groups and transactional IDs
-    /// first.
+    ///
+    /// `aclHashesMax` limits the number of hashes. If there are too many, the ACLs of groups and transactional IDs are
+    /// omitted before any topic ACL.
     func aclHashes(of topics: [Identifier]) -> [Identifier: [Int64]] {
         guard !topics.isEmpty else { return [:] }
         typealias Entry = (acl: ClusterMirrorChange.Acl, hash: Int64)
@@ -205,7 +208,8 @@ private struct AclScopes {
     static let anyPrincipal: Identifier = "User:*"
 
     private var topics: [Identifier: AclScope] = [:]
-    /// The names of the topics of each scope in ascending order, so that a pattern needs only a binary search.
+    /// The topic names, grouped into mirrored topics, topics that have failed over, and topics outside the mirror. Each
+    /// list is sorted, so that a binary search can find the topics that match an ACL's resource pattern.
     private var sortedNames: [(scope: AclScope, names: [String])] = []
     private var principals: [Identifier: AclScope] = [:]
 

@@ -21,8 +21,8 @@ package struct SourceClients {
 
     package init() {}
 
-    /// Records the groups that have committed offsets in the partitions of a new failover cut, but that the mirror's
-    /// properties exclude.
+    /// Records the consumer groups whose offsets are not copied because the mirror's configuration excludes these
+    /// groups. The method considers only the groups that have a committed offset in `cut`.
     package mutating func recordGroups(of cut: MirrorCut, settings: MirrorSettings) {
         excludedGroups = excludedGroups.filter { cut.partitions[$0.key] == nil }
         let excluded = Set(cut.groupOffsets.keys.map(\.group)).filter {
@@ -70,8 +70,9 @@ extension MirrorPlanner {
     private func loginFindings(of clients: SourceClients) -> [(subject: String, names: [String])] {
         let credentials = clients.credentials ?? []
         let missing = credentials.filter { image.scramCredentials[$0] == nil }
-        // Find the users that have ACLs but no SCRAM credential in either cluster. Such users may log in with a
-        // password from a JAAS file, a certificate or a token, and the cluster metadata contains none of these.
+        // Find the users that have ACLs but no SCRAM credential in either cluster. Such a user may log in with a
+        // certificate, a token, or a password from a JAAS file. The cluster metadata does not contain these
+        // credentials.
         let others = Set(
             clients.principals.map(\.text).filter { $0.hasPrefix("User:") && $0 != "User:*" }
                 .map { Identifier(String($0.dropFirst("User:".count))) }

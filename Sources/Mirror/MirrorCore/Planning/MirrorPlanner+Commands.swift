@@ -8,7 +8,9 @@ internal import TextFormats
 /// The metadata changes for the operator's commands that pause, resume or fail over mirrored topics. Repeating a
 /// command changes nothing.
 extension MirrorPlanner {
-    /// The mirror warns if a topic's failover cut is older than the mirror's newest cut by more than this duration.
+    /// The threshold for the warning about a topic with outdated failover offsets, which are the offsets at which a
+    /// failover would end the topic's logs. The mirror warns if it computed these offsets more than this long before
+    /// its newest failover offsets.
     private static let cutTimeDifferenceMax = Duration.seconds(5)
     /// The time that the brokers add to the timeout of a planned failover (`--switch`) before they cancel it. If the
     /// command-line tool is still running, the tool therefore cancels first, and can print the cause of the delay.
@@ -27,16 +29,16 @@ extension MirrorPlanner {
             throw MirrorError(
                 "Mirror \(mirror.name) has \(subject). List its topics with --describe.")
         }
-        // Also stop the schema topic if no other topic remains mirrored. Otherwise, this cluster's schema registry
-        // would stay read-only.
+        // If the command stops mirroring all other topics, also stop mirroring the schema registry's topic. Otherwise,
+        // this cluster's schema registry would stay read-only.
         guard command.actionCode == ClusterMirrorAction.stop.rawValue,
             let schemas = schemas(remainingAfter: selected)
         else { return selected }
         return selected + [schemas]
     }
 
-    /// Returns the topic of the schema registry if it is the only topic that stays mirrored once the topics in
-    /// `detached` have failed over.
+    /// Returns the schema registry's topic if a failover of the topics in `detached` would leave it as the only
+    /// mirrored topic. Otherwise returns nil.
     private func schemas(remainingAfter detached: [MirroredTopic]) -> MirroredTopic? {
         let ids = Set(detached.map(\.id))
         let remaining = mirror.topics.filter { !$0.state.phase.isDetached && !ids.contains($0.id) }
@@ -130,8 +132,8 @@ extension MirrorPlanner {
         return "These topics of the source are not mirrored and stay there: \(names)."
     }
 
-    /// Returns true if a topic is still in its initial copy, and other topics have got a failover cut since that copy
-    /// began.
+    /// Returns true if a topic's initial copy is still running, and the mirror has chosen new failover offsets for
+    /// other topics since that copy began. Failover offsets are the offsets at which a failover would end the logs.
     private func isLeftBehindInFirstCopy(_ state: MirroredTopicState) -> Bool {
         state.isInFirstCopy && mirror.cutTime ?? .none > mirror.cutTime(of: state)
     }
@@ -231,7 +233,7 @@ extension MirrorPlanner {
             "These groups continue at the source's offsets: \(Self.list(groups.sorted().map(\.text)))."
     }
 
-    /// Returns the distinct reasons why the failover cuts of `topics` may contain only a part of a transaction.
+    /// Returns the reasons why a failover of `topics` may keep only a part of a transaction. Each reason appears once.
     package func uncertainties(of topics: [MirroredTopic]) -> [String] {
         let reasons = topics.flatMap { topic -> [String] in
             guard let upstream = topic.state.upstreamClusterIDs.first, topic.state.hasTransactions,
@@ -247,14 +249,15 @@ extension MirrorPlanner {
             + "transaction."
     }
 
-    /// Returns the change that begins a failover.
+    /// Returns the update of the mirror's metadata that begins a failover. The update moves the topics of `plan` to the
+    /// phase `stopping`.
     package func stop(_ plan: FailoverPlan, for command: ClusterMirrorCommand)
         -> ClusterMirrorChange
     {
         let changes = plan.topics.filter { !$0.state.phase.isDetached }.map { topic in
             var stopping = topic
-            // Set `cutTimeMs` to -1 to mark a topic that fails over during its initial copy and keeps none of the
-            // copied records. See `hasFailedOverUncopied`.
+            // If a topic fails over before its initial copy has finished, the failover may discard all records that
+            // were copied so far. Mark such a topic by setting `cutTimeMs` to -1. See `hasFailedOverUncopied`.
             if topic.state.isInFirstCopy,
                 topic.state.partitions.allSatisfy({ $0.endOffset == 0 && $0.sharedEndOffset == 0 })
             {
@@ -284,7 +287,8 @@ extension MirrorPlanner {
         let isAllDetached = topics.allSatisfy(\.state.phase.isDetached)
         for var topic in topics {
             let phase = topic.state.phase
-            // Skip a topic that has already failed over, because a `--topics` pattern may also match such topics.
+            // A `--topics` pattern may also match topics whose failover has begun or is complete. Skip these topics,
+            // unless the command selects no other topic.
             if phase.isDetached, !isAllDetached { continue }
             guard let next = Self.phase(after: action, of: topic.state) else {
                 let advice =

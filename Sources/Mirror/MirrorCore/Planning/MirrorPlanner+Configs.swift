@@ -40,10 +40,13 @@ extension MirrorPlanner {
         return inherited.setting.kind.canonical(value) != inherited.value
     }
 
-    /// Returns the compacted topics in `cut`, which is a metadata change that stores new failover offsets. The change
-    /// allows this cluster to compact further records, and that compaction must use the source cluster's current
-    /// settings. The caller must therefore read the source's `compactionConfigs` of these topics after it has read the
-    /// high watermarks on which `cut` is based.
+    /// Returns the compacted topics among the topics in `cut`.
+    ///
+    /// The caller must read the source cluster's `compactionConfigs` of these topics, and must do so after reading the
+    /// high watermarks for `cut`. The reason is that `cut` lets this cluster compact more records, and that compaction
+    /// must use the source's current settings.
+    ///
+    /// - Parameter cut: A metadata change that advances the offsets at which a failover would end the logs.
     package func compactedTopics(in cut: ClusterMirrorChange) -> [Identifier] {
         cut.topics.map(\.name).filter { name in
             let overrides = image.dictionary(of: ConfigResource(.topic, name))
@@ -53,9 +56,12 @@ extension MirrorPlanner {
         }
     }
 
-    /// Adds the source cluster's topic configs to `cut`, a metadata change that stores new failover offsets and so
-    /// allows this cluster to compact further records. Without these configs, this cluster could compact a record under
-    /// an old cleanup policy that the source had replaced before the record was written.
+    /// Returns `cut` with the source cluster's topic configs added. `cut` is a metadata change that stores new failover
+    /// offsets.
+    ///
+    /// The new offsets allow this cluster to compact more records, so the configs must be updated in the same change.
+    /// Otherwise this cluster could compact a record under a cleanup policy that was already outdated when the source
+    /// cluster received the record.
     package func cut(
         _ cut: ClusterMirrorChange, applying configs: [Identifier: SourceTopicConfigs]
     ) -> ClusterMirrorChange {

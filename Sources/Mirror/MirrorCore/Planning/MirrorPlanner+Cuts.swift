@@ -8,9 +8,9 @@ package import Model
 /// end the logs). They also derive the changes that advance the log start offsets while no new cut can be found
 /// (docs/design/mirror.md and decision 0501).
 extension MirrorPlanner {
-    /// Returns true if a change from `store(_:finishesSwitch:)` must be written to the metadata log. If only the time
-    /// of the failover cut has changed, that time is stored once a minute, so that an idle mirror does not fill the
-    /// metadata log.
+    /// Returns true if `change`, which `store(_:finishesSwitch:)` has returned, must be written to the metadata log. A
+    /// change that only updates the timestamp of the failover offsets is written at most once a minute, so that an idle
+    /// mirror does not fill the metadata log.
     package func isWorthStoring(_ change: ClusterMirrorChange) -> Bool {
         guard change.topics.isEmpty else { return true }
         guard change.cutTimeMs >= 0 else { return false }
@@ -18,11 +18,12 @@ extension MirrorPlanner {
             || Timestamp(change.cutTimeMs) - (mirror.cutTime ?? Timestamp(0)) >= .seconds(60)
     }
 
-    /// Returns the metadata change that stores the new failover cuts in `cut`. A partition that is not in `cut` keeps
-    /// its previous failover cut and its previous group offsets.
+    /// Returns the metadata change that stores `cut` as the mirror's new failover offsets, which are the offsets at
+    /// which a failover would end the logs. A partition that is not in `cut` keeps its previous failover offset and its
+    /// previous consumer group offsets.
     ///
-    /// - Parameter finishesSwitch: True if `cut` completes a planned failover (`--switch`), so that the topics in the
-    ///   phase `switching` fail over at this cut.
+    /// - Parameter finishesSwitch: True if `cut` completes a planned failover (`--switch`). The topics in the phase
+    ///   `switching` then fail over at the offsets in `cut`.
     package func store(_ cut: MirrorCut, finishesSwitch: Bool) -> ClusterMirrorChange {
         var times: [Identifier: Timestamp] = [:]
         for topic in mirror.topics where topic.state.phase.isCopying {
@@ -61,7 +62,8 @@ extension MirrorPlanner {
         return result
     }
 
-    /// Returns a topic's state with the new failover cuts of its partitions.
+    /// Returns the topic's mirror state, updated with the offsets in `cut`. A failover would end the topic's partitions
+    /// at these offsets.
     private func state(of topic: MirroredTopic, after cut: MirrorCut) -> MirroredTopicState {
         var state = topic.state
         for (index, partition) in topic.partitionNames.enumerated() {
@@ -82,11 +84,11 @@ extension MirrorPlanner {
         return state
     }
 
-    /// Returns the stored group offsets of one topic, updated with the offsets of a new failover cut.
+    /// Returns the stored group offsets of one topic, updated with the group offsets in `new`.
     ///
-    /// Each new offset is clamped to the range from the cut's log start offset to the cut's end offset. The lower bound
-    /// is needed because an application may have deleted records after an offset commit that the cut does not include.
-    /// An offset below the log start offset would make the group reset its position.
+    /// Each new offset is clamped to the range of offsets that the partition would have after a failover. The new
+    /// offset can be below that range if an application has committed a later offset and then deleted its consumed
+    /// records. Without the clamping, the group would reset its position.
     private func merge(
         _ new: [(key: GroupPartition, value: GroupOffset)], of cut: MirrorCut,
         into stored: MirroredGroupOffsets, topic: Identifier, _ state: MirroredTopicState
@@ -114,8 +116,9 @@ extension MirrorPlanner {
             })
     }
 
-    /// Returns the message for a topic that has transactions but is not being copied. The message explains why this
-    /// topic prevents the mirror from advancing the failover offsets of other topics.
+    /// Returns the message for a topic that takes part in transactions but is not being copied. Such a topic keeps the
+    /// mirror from advancing the offsets at which a failover would end the other topics' logs. The message explains
+    /// why.
     package static func explanation(ofNotCopied topic: MirroredTopic) -> String {
         let state = topic.state
         let cause =
@@ -154,8 +157,8 @@ extension MirrorPlanner {
                 }
             }
             for (index, partition) in topic.partitionNames.enumerated() {
-                // Do not advance the log start offset if the source cluster has deleted records that were not copied.
-                // The topic then enters the phase `failed`, and must keep its records.
+                // Do not advance the log start offset if the source cluster has deleted records that the mirror has not
+                // copied. Mirroring of such a topic fails, and the topic must keep the records that it has.
                 guard let start = starts[partition]?.rawValue,
                     start <= progress[topic.id, index]?.logEndOffset ?? -1
                 else { continue }

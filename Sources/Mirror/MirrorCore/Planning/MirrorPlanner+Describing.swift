@@ -4,13 +4,14 @@ package import Model
 internal import TextFormats
 
 extension MirrorPlanner {
-    /// The age at which a failover cut is reported as a problem. If three times `mirror.cut.interval.ms` is longer,
-    /// that time applies instead.
+    /// The maximum age of the failover offsets (the offsets at which a failover would end the logs). Older offsets are
+    /// reported as a problem. The actual limit is the larger of this value and three times `mirror.cut.interval.ms`.
     private static let cutAgeMax = Duration.seconds(10)
-    /// The largest number of problems, and of warnings, in the description of a mirror.
+    /// The maximum number of problems that the description of a mirror lists. The same limit applies separately to
+    /// warnings.
     private static let messagesMax = 50
 
-    /// True if all topics have failed over, and the mirror adds no further topics.
+    /// True if all of the mirror's topics have failed over, and the mirror is not configured to include any new topics.
     package var isFinished: Bool {
         mirror.definition.includedTopics.isEmpty
             && mirror.topics.allSatisfy { $0.state.phase == .stopped }

@@ -169,12 +169,13 @@ extension MirrorPlanner {
         return definition
     }
 
-    /// Returns the metadata change that starts to mirror a source topic which the mirror's patterns select. The change
-    /// creates the topic in this cluster, or uses an existing empty topic with the source topic's name.
+    /// Returns the metadata change that starts to mirror a source topic whose name matches the mirror's patterns. The
+    /// change creates the topic in this cluster, or uses an existing empty topic with the same name.
     ///
-    /// - Parameter isNew: True if the source cluster has created the topic after the newest failover cut (the offsets
-    ///   at which a failover would end the logs). That cut then treats the topic as empty. All later cuts must include
-    ///   the topic, because a running application may already have written to it in a transaction.
+    /// - Parameter isNew: True if the source topic was created after the mirror last computed its failover offsets (the
+    ///   offsets at which a failover would end the logs). A failover at those offsets leaves the topic empty. All later
+    ///   failover offsets must cover the topic, because an application may already have written to the topic in a
+    ///   transaction.
     package func discover(
         _ candidate: Candidate, isNew: Bool = true, progress: MirrorProgress,
         defaultReplicationFactor: Int, now: Timestamp
@@ -312,7 +313,7 @@ extension MirrorPlanner {
     /// The topics that have failed over to this cluster, but that have received records in their former source cluster
     /// since then, or are still writable there.
     package struct FormerSourceTopics: Equatable {
-        /// The topics in which the former source cluster has records beyond the offsets at which the topic failed over.
+        /// The topics that have received records in the former source cluster after their failover to this cluster.
         package var diverged: [Identifier] = []
         /// The topics that are writable in the former source cluster, but that have received no records there since the
         /// failover.
@@ -321,11 +322,13 @@ extension MirrorPlanner {
         package init() {}
     }
 
-    /// Compares the topics that have failed over with the same topics in their former source cluster. Throws if
-    /// `progress` lacks the report of a partition leader.
+    /// Compares the topics that have failed over to this cluster with the same topics in the former source cluster.
     ///
-    /// - Parameter knownDiverged: The topics that were found to have diverged earlier. These topics are reported as
-    ///   diverged even if `candidates` shows no record beyond the offsets at which they failed over.
+    /// - Parameters:
+    ///   - candidates: The topics in the former source cluster.
+    ///   - knownDiverged: The topics that an earlier comparison has found to have diverged. These topics are reported
+    ///     as diverged again, even if the former source cluster now shows no records from after the failover.
+    /// - Throws: `MirrorError` if `progress` lacks the log end offset of a partition in this cluster.
     package func compare(
         withFormerSource candidates: [Candidate], _ progress: MirrorProgress,
         knownDiverged: [Identifier]
@@ -338,8 +341,9 @@ extension MirrorPlanner {
                 result.diverged.append(candidate.name)
             case .failedOver where knownDiverged.contains(candidate.name):
                 result.diverged.append(candidate.name)
-            // Report a writable former source only if the topic has failed over to this cluster. If the topic has since
-            // failed over to the other cluster, the mirror in that cluster is responsible for the report.
+            // Report that the topic is still writable in the former source cluster, but only if the latest failover was
+            // to this cluster. If the latest failover was to the other cluster, that cluster's mirror does the
+            // reporting.
             case .failedOver(let failover)
             where failover.promoted == .local && !candidate.configs.isFenced:
                 result.writable.append(candidate.name)
@@ -349,8 +353,9 @@ extension MirrorPlanner {
         return result
     }
 
-    /// Puts a topic that has failed over earlier into the phase `logAlignment`. In that phase, the leaders verify that
-    /// both clusters have the same records up to the offsets of `failover`.
+    /// Starts to mirror a topic again after an earlier failover, by putting the topic into the phase `logAlignment`. In
+    /// that phase, the partition leaders verify that both clusters have the same records up to the offsets at which the
+    /// topic failed over.
     private func align(
         _ state: inout MirroredTopicState, of name: Identifier,
         after failover: TopicOwnership.Failover, now: Timestamp
@@ -364,15 +369,16 @@ extension MirrorPlanner {
         }
         let unlimited = MirroredTopicState.PartitionCut.unlimited
         (state.phase, state.cutTimeMs) = (.logAlignment, max(origin.cutTimeMs, 0))
-        // Store the time of the failback. The group offsets that this cluster committed before that time may point
-        // beyond the truncated log, and are then moved back to its end. The time is not needed if this cluster was the
-        // source of a planned failover, because this cluster then has no records that the other cluster lacks.
+        // Store the time of the failback, so that the group coordinators can rewind the offsets that were committed in
+        // this cluster before the failback. The time is not needed if this cluster was the source of a planned
+        // failover, because this cluster then has no records that the other cluster lacks.
         if failover.promoted == .local || !origin.wasSwitched {
             state.failbackTimeMs = now.rawValue
         }
         for index in state.partitions.indices {
-            // Copy a repartition topic again from its start. Kafka Streams may have deleted records in this cluster
-            // that the application in the source cluster has not processed yet.
+            // Copy a Kafka Streams repartition topic again from its start, because the local log may lack records that
+            // are still needed. Streams deletes records once it has processed them in this cluster, but the application
+            // in the source cluster may not have processed them yet.
             let isShared = index < origin.partitions.count && !name.isRepartitionTopic
             state.partitions[index] = .init(
                 endOffset: unlimited, stableOffset: unlimited,
@@ -452,8 +458,8 @@ extension MirrorPlanner {
         }.compactMap { image.topic(named: $0) }
     }
 
-    /// The topics that a failback has selected although only this cluster has them. The list omits the topics that the
-    /// operator has since deleted or excluded.
+    /// The topics that a failback (a mirror in the reverse direction) selects but cannot copy, because they exist only
+    /// in this cluster. The list omits the topics that the operator has since deleted or excluded.
     package var leftoverTopics: [Identifier] {
         let mirrored = Set(mirror.topics.map(\.id))
         return mirror.definition.leftoverTopicIDs.map { TopicID($0) }.filter {
@@ -479,14 +485,15 @@ extension MirroredTopicState {
         partitions = partitions.map { _ in .init(endOffset: unlimited, stableOffset: unlimited) }
     }
 
-    /// True if the mirror is taking over an existing empty topic, and the leaders have not confirmed yet that the topic
-    /// is still empty.
+    /// True if the mirror is about to use an existing empty topic as its destination, and is waiting for the partition
+    /// leaders to confirm that the topic is still empty.
     var isBeingAdopted: Bool {
         failbackTimeMs < 0
             && partitions.allSatisfy { $0.keepsOwnRecords && $0.ownRecordsOffset == 0 }
     }
 
-    /// True if the topic has failed over during its initial copy, and has therefore kept no record of its source.
+    /// True if the topic failed over before its initial copy was complete, so that the failover discarded all copied
+    /// records.
     fileprivate var hasFailedOverUncopied: Bool {
         phase == .stopped && cutTimeMs < 0 && partitions.allSatisfy { $0.endOffset == 0 }
     }

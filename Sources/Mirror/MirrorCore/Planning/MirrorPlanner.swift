@@ -11,9 +11,8 @@ package import Model
 package struct MirrorPlanner {
     typealias TopicChange = ClusterMirrorChange.TopicChange
 
-    /// The minimum distance by which the destination's leader epochs must exceed the source topic's highest leader
-    /// epoch. If the distance is smaller, the mirror raises the destination's epochs until the distance is
-    /// `epochMargin`.
+    /// The leader epochs of a destination topic must exceed the source topic's highest leader epoch by at least this
+    /// number. Otherwise the mirror raises them to the source topic's highest leader epoch plus `epochMargin`.
     static let epochMarginMin: Int64 = 10
     static let epochMargin: Int64 = 100
 
@@ -33,9 +32,13 @@ package struct MirrorPlanner {
         (self.clusterID, self.broker) = (clusterID, broker)
     }
 
-    /// Returns a `ClusterMirrorChange` with the changes in `topics`. `detached` lists the topics whose failover begins
-    /// with this change. If no mirrored topic remains, the change also clears the mirror's topic patterns. The mirror
-    /// then adds no new topics, even if an unreachable source cluster becomes reachable again.
+    /// Returns a `ClusterMirrorChange` with the changes in `topics`.
+    ///
+    /// If this change fails over the last mirrored topics, it also clears the patterns that select the topics to
+    /// mirror. Without these patterns, the mirror adds no new topics when an unreachable source cluster becomes
+    /// reachable again.
+    ///
+    /// - Parameter detached: The topics that start to fail over with this change.
     func change(_ topics: [TopicChange], detaching detached: [MirroredTopic] = [])
         -> ClusterMirrorChange
     {
@@ -53,14 +56,14 @@ package struct MirrorPlanner {
         return change
     }
 
-    /// Returns the metadata change that moves a topic to another phase. A topic that is no longer copied keeps the time
-    /// of its last failover cut.
+    /// Returns the metadata change that moves a topic to another mirror phase. If the mirror stops copying the topic,
+    /// the change also stores the time at which the topic's failover offsets were last computed.
     func change(_ topic: MirroredTopic, to phase: MirrorPhase, failure: String = "") -> TopicChange
     {
         var state = topic.state
-        // When copying stops, store the time of the topic's last failover cut in its state, because the mirror's later
-        // cuts omit the topic. Skip this for `logTruncation`, which an existing empty topic enters before copying
-        // begins.
+        // The topics that are being copied share the time of the mirror's latest failover offsets (`cutTime`). That
+        // time keeps advancing, so a topic that is no longer copied must store its own time. The phase `logTruncation`
+        // is an exception, because it comes before the copying begins.
         if !phase.isCopying, phase != .logTruncation {
             (state.cutTimeMs, state.isInCut) = (mirror.cutTime(of: state).rawValue, false)
         }
@@ -116,8 +119,9 @@ package struct MirrorPlanner {
         case .logAlignment where reports.allSatisfy({ $0.sharedEndOffset >= 0 }):
             for index in indexes {
                 topic.state.partitions[index].endOffset = reports[index].sharedEndOffset
-                // The records that both clusters share can end inside a transaction. Hide all records from
-                // `read_committed` consumers until the mirror has found offsets that split no transaction.
+                // The log will be truncated to the last record that both clusters have, and that record can be in the
+                // middle of a transaction. Therefore hide all records from `read_committed` consumers until the mirror
+                // has found offsets that split no transaction.
                 topic.state.partitions[index].stableOffset = 0
             }
             return change(topic, to: .logTruncation)
@@ -132,8 +136,9 @@ package struct MirrorPlanner {
         }
     }
 
-    /// Returns the groups whose copied offsets this cluster's group coordinators have not committed yet, for a topic
-    /// that is failing over (phase `stopping`).
+    /// Returns the consumer groups for which a topic's failover (phase `stopping`) is still waiting. The mirror has
+    /// copied these groups' offsets from the source cluster, but this cluster's group coordinators have not committed
+    /// the offsets yet.
     package func unfinishedGroups(of topic: MirroredTopic, _ progress: MirrorProgress)
         -> [Identifier]
     {
@@ -147,8 +152,8 @@ package struct MirrorPlanner {
         }
     }
 
-    /// Returns true if all group coordinators have moved back the committed offsets that pointed beyond the truncated
-    /// logs.
+    /// Returns true if all group coordinators have adjusted their committed offsets after the mirror has truncated
+    /// logs. A coordinator must lower each committed offset that lies beyond the new end of a log.
     private func areAllOffsetsLowered(_ progress: MirrorProgress) -> Bool {
         let count = image.topic(named: TopicSelection.offsetsTopic)?.partitionCount ?? 0
         return finishedOffsetsPartitions(progress).isSuperset(of: 0..<Int32(count))
@@ -177,9 +182,9 @@ package struct MirrorPlanner {
         -> TopicChange
     {
         var (topic, failure) = (topic, topic.state.failure)
-        // Store no failover epoch if the operator has cancelled a failback, because the topic then lacks the source
-        // cluster's newer records. Without that epoch, the source cluster does not treat this topic as the result of a
-        // failover, and the operator can start the failback again.
+        // If the operator has cancelled a failback, this topic lacks the source cluster's newer records. The source
+        // cluster must then not treat this topic as the result of a failover. Clear `failoverEpoch` (the leader epoch
+        // in which the topic failed over) to prevent that. The operator can then start the failback again.
         if topic.state.partitions.contains(where: \.keepsOwnRecords) {
             topic.state.failoverEpoch = -1
         }
@@ -273,9 +278,11 @@ package struct MirrorPlanner {
         }
     }
 
-    /// Returns a problem message for each source topic that an earlier planned failover (`--switch`) has left
-    /// read-only, if the mirror cannot restore the topic's former configs. The former configs are lost if the mirrored
-    /// topic's state was deleted during the planned failover.
+    /// Returns a problem message for each read-only source topic that the mirror cannot make writable again.
+    ///
+    /// A planned failover (`--switch`) makes a source topic read-only by changing its configs, and saves the original
+    /// configs in the mirrored topic's state. If that state is deleted during the failover, the mirror cannot restore
+    /// the original configs.
     package func problems(withFencesOf configs: [Identifier: SourceTopicConfigs]) -> [String] {
         mirror.topics.filter {
             $0.state.phase == .mirroring && $0.state.replacedConfigs.isEmpty
@@ -286,8 +293,8 @@ package struct MirrorPlanner {
         }
     }
 
-    /// Returns the metadata change that records that the source cluster's topics are writable again after a cancelled
-    /// planned failover (`--switch`).
+    /// Returns the metadata change that finishes the cancellation of a planned failover (`--switch`). The change
+    /// records that the source cluster's topics are writable again.
     package func finishUnfencing() -> ClusterMirrorChange {
         change(
             topicsToUnfence.map { topic in

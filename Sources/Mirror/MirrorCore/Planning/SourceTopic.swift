@@ -10,7 +10,7 @@ package struct SourceTopic: Equatable, Sendable {
     package var replicationFactor: Int
     package var highestLeaderEpoch = LeaderEpoch.zero
 
-    /// Returns the topics of a topology by name.
+    /// Returns all topics in the source cluster's metadata (`topology`), keyed by topic name.
     package static func all(in topology: ClusterTopology) -> [Identifier: SourceTopic] {
         var topics: [Identifier: SourceTopic] = [:]
         for (partition, found) in topology.partitions {
@@ -27,7 +27,7 @@ package struct SourceTopic: Equatable, Sendable {
 
 /// The configs of a topic of the source cluster.
 package struct SourceTopicConfigs: Equatable, Sendable {
-    /// The effective value of every config that the source knows.
+    /// The effective value of each config that the source cluster reports for the topic, by config name.
     package var values: [String: String] = [:]
     /// The names of the configs that must be set explicitly on the destination's topic, so that it behaves like the
     /// source cluster's topic.
@@ -73,8 +73,8 @@ package struct MirrorProgress {
         partitions[PartitionKey(topic, Int32(index))]
     }
 
-    /// Returns the current time and the time of the mirror's newest failover cut, both by the clock of the mirror's
-    /// coordinator.
+    /// Returns the current time, and the time of the mirror's newest failover offsets (the offsets at which a failover
+    /// would end the logs). Both times use the clock of the mirror's coordinator.
     ///
     /// - Parameter localTime: The current time, which is used only if the coordinator has not reported its own time.
     func coordinatorClock(of mirror: ClusterMirror, localTime: Timestamp)

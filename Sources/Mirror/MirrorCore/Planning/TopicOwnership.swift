@@ -37,7 +37,7 @@ package enum TopicOwnership: Equatable {
         let topicID: UUID
         let mirrorState: MirroredTopicState?
         let logEnds: [Int64]
-        /// True if the topic has the read-only configs of a planned failover (`--switch`).
+        /// True if a planned failover (`--switch`) has set the configs that make the topic read-only.
         let isFenced: Bool
 
         package init(
@@ -61,11 +61,13 @@ package enum TopicOwnership: Equatable {
     package struct Failover: Equatable {
         /// The cluster in which the failover has made the topic writable.
         package let promoted: Site
-        /// The topic's mirror state in the cluster that the failover has made writable.
+        /// The topic's mirror state in the cluster that the topic has failed over to (`promoted`).
         let state: MirroredTopicState
-        /// The number of offsets that the topic has in the local cluster but not in the remote cluster.
+        /// The number of records that only the local cluster has in this topic. The number is computed from offset
+        /// ranges.
         package let localWrites: Int64
-        /// The number of offsets that the topic has in the remote cluster but not in the local cluster.
+        /// The number of offsets of the topic that exist only in the other cluster, and not in the cluster that
+        /// executes the command.
         package let remoteWrites: Int64
         /// True if the former source is still read-only because of a planned failover (`--switch`).
         let isSourceFenced: Bool
@@ -78,16 +80,19 @@ package enum TopicOwnership: Equatable {
     package enum StartDecision: Equatable {
         /// The local topic is already a copy of the remote topic.
         case keep
-        /// The two topics have no records in common, so the mirror can start only if the local topic is empty.
+        /// The local topic and the remote topic have no records in common, so the mirror can start only if the local
+        /// topic is empty.
         case adoptIfEmpty
         /// The mirror can start after it has truncated the local topic to the records that both clusters share.
         case align(Failover)
         /// Starting the mirror would remove (set aside) records that only the local topic has, and the operator has not
         /// agreed to that.
         case requireConsent(Failover)
-        /// The command is rejected, because the remote topic is a copy of the local topic.
+        /// The command is rejected, because the other cluster already mirrors the topic from this cluster. Mirroring in
+        /// both directions would form a cycle.
         case rejectCycle
-        /// The command is rejected, because the remote topic is read-only, so neither cluster would accept writes.
+        /// The command to start the mirror is rejected, because the topic is read-only in the other cluster. Mirroring
+        /// would make the local topic read-only too, so neither cluster would accept writes.
         case rejectFencedSource
     }
 
@@ -118,8 +123,8 @@ package enum TopicOwnership: Equatable {
             let newEnd = index < new.logEnds.count ? new.logEnds[index] : 0
             let formerEnd = index < former.logEnds.count ? former.logEnds[index] : 0
             let (recorded, markerCount) = state.sharedRange(of: index)
-            // The records that both clusters share normally end at the offset at which the failover happened. If one
-            // cluster has lost records below that offset, they end at that cluster's log end offset instead.
+            // Both clusters normally have the same records up to the failover offset. If a cluster has lost records
+            // below that offset, the shared records end earlier, at that cluster's log end offset.
             let shared = min(recorded, newEnd, formerEnd)
             newWrites.addSaturating(newEnd - shared - min(markerCount, max(0, newEnd - recorded)))
             formerWrites.addSaturating((isFenced ? min(formerEnd, recorded) : formerEnd) - shared)
@@ -148,20 +153,23 @@ package enum TopicOwnership: Equatable {
 }
 
 extension MirroredTopicState {
-    /// Returns the end of the records that a partition shares with its former source after a failover. Also returns the
-    /// number of transaction markers that the failover has appended to the partition.
+    /// Describes the partition `index` after a failover.
+    ///
+    /// - Returns: `end` is the offset below which the partition has the same records as in the former source cluster.
+    ///   `markerCount` is the number of transaction markers that the failover has appended to the partition.
     fileprivate func sharedRange(of index: Int) -> (end: Int64, markerCount: Int64) {
         guard index < partitions.count else { return (0, 0) }
         let cut = partitions[index]
-        // A topic has no failover epoch if its failback was cancelled. The log then still ends with records that the
-        // other cluster lacks, so the records that both clusters share end at `sharedEndOffset`, not at `endOffset`.
+        // A negative `failoverEpoch` means that the topic's failback was cancelled. In that case, the log still ends
+        // with records that the other cluster lacks. Return `sharedEndOffset`, which excludes these records.
         guard failoverEpoch >= 0 else { return (cut.sharedEndOffset, 0) }
         return (cut.endOffset, max(0, cut.failoverMarkerCount))
     }
 }
 
 extension Int64 {
-    /// Adds a count that was derived from another cluster's offsets, and that can therefore be arbitrarily large.
+    /// Adds `count`, and sets the value to `Int64.max` on overflow. An overflow is possible because the counts are
+    /// computed from another cluster's offsets, which can be arbitrarily large.
     fileprivate mutating func addSaturating(_ count: Int64) {
         let (sum, overflow) = addingReportingOverflow(count)
         self = overflow ? .max : sum

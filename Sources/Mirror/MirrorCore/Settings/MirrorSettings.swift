@@ -69,7 +69,8 @@ package struct NamePatterns {
     }
 }
 
-/// The properties of a mirror that are not client properties, and the mirror's topic patterns.
+/// A mirror's own settings, such as `mirror.cut.interval.ms`, and the patterns that select its topics. The settings of
+/// the Kafka client that connects to the source cluster are not included.
 package struct MirrorSettings {
     package static let table: [FieldSetting<Self>] = [
         .init(
@@ -161,8 +162,9 @@ package struct MirrorSettings {
         followedConfigs = SettingTables.topic.map(\.name).filter { copies(config: $0) }
     }
 
-    /// Returns the time between two comparisons of the configs and the ACLs. That time grows with the number of
-    /// mirrored topics, because the source returns all configs of each topic (decision 0520).
+    /// Returns the interval at which the mirror compares this cluster's topic configs and ACLs with the source
+    /// cluster's configs and ACLs. The interval grows with the number of mirrored topics, because the source cluster
+    /// returns all configs of each topic (decision 0520).
     package func comparisonInterval(topicCount: Int) -> Duration {
         let delay = refreshInterval * (topicCount / Self.topicsPerRefreshInterval)
         return refreshInterval + min(delay, Self.comparisonDelayMax)

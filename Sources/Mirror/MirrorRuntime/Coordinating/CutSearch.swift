@@ -23,13 +23,15 @@ final class CutSearch {
     /// The pause before the source cluster's high watermarks are read again, and before the destination's leaders are
     /// queried again.
     private static let pause = Duration.milliseconds(20)
-    /// The longest time for which a search for failover cuts continues after its first attempt (`CutAttempt`). During
-    /// this time, the search waits for lagging partitions or reads the high watermarks again. The time is short,
-    /// because even the topics without lag get their new cuts only when the search ends.
+    /// How long the search for new failover offsets may continue after its first attempt (`CutAttempt`). During this
+    /// time, the search waits for lagging partitions or reads the high watermarks again.
+    ///
+    /// The timeout is short because a lagging topic delays all other topics: no topic gets its new failover offsets
+    /// until the search ends.
     private static let waitTimeout = Duration.seconds(1)
-    /// The time for which the mirror sends its requests for the source cluster's high watermarks without waiting for
-    /// earlier responses (see `PipelinedReadings`). This period starts when a search cannot determine whether a
-    /// transaction belongs before or after the failover cut.
+    /// How long the mirror pipelines its requests for the source cluster's high watermarks (see `PipelinedReadings`).
+    /// Pipelining starts when the mirror cannot determine whether a transaction lies before or after the offsets that
+    /// it is choosing for a failover.
     private static let overlapDuration = Duration.seconds(60)
 
     private let coordinator: MirrorCoordinator
@@ -41,18 +43,21 @@ final class CutSearch {
     /// group coordinators.
     private let reader: OffsetsReader?
     private var completion: ((Result<Outcome, BackupError>) -> Void)?
-    /// The latest reports of the destination's leaders.
+    /// The latest reports in which the destination cluster's partition leaders state how far they have copied the
+    /// source partitions.
     private var reports: MirrorProgress
     private var fetchedOffsets: [GroupPartition: GroupOffset] = [:]
     private var logStarts: [TopicPartition: Offset] = [:]
-    /// The first failure to read a partition of the source cluster. The other partitions can still get their failover
-    /// cuts.
+    /// The first error that occurred while this search read a partition of the source cluster. The search continues for
+    /// the other partitions.
     private var sourceFailure: BackupError?
     private var deadline: Instant?
 
-    /// Creates a search for the failover cuts of the coordinator's mirror.
+    /// Creates a search for the mirror's next failover offsets, which are the offsets at which a failover would split
+    /// no transaction.
     ///
-    /// - Parameter reports: The progress that the destination's leaders have reported before the search.
+    /// - Parameter reports: The reports in which the destination's partition leaders state how far they have copied the
+    ///   source. These reports were received before the search.
     init(
         for coordinator: MirrorCoordinator, _ planner: MirrorPlanner, in topology: ClusterTopology,
         reports: MirrorProgress
@@ -112,8 +117,9 @@ final class CutSearch {
         if coordinator.topologyCache.covers(attempt) {
             attempt.confirmedHighWatermarks = coordinator.topologyCache.confirmedHighWatermarks
         }
-        // Pipelining the requests helps only if the round trip to the source cluster is long. The first attempt of a
-        // search pipelines them regardless, because the pipelined requests also measure the round-trip time.
+        // Pipelining the requests for the high watermarks helps only if the round trip to the source cluster is long.
+        // The first attempt to find failover offsets uses pipelining anyway, because the pipelined requests also
+        // measure the round-trip time.
         let isUseful =
             deadline == nil || coordinator.roundTrips.shortest >= PipelinedReadings.roundTripMin
         guard isUseful, loop.now < coordinator.overlapEndTime else {
@@ -124,8 +130,9 @@ final class CutSearch {
         PipelinedHighWatermarkReader(of: partitions, in: topology, for: coordinator).run {
             [self] readings, failure in
             let roundTrip = coordinator.roundTrips.shortest
-            // With several source brokers, the order in which the pipelined requests were executed may rest on an
-            // assumed minimum network delay. A single broker executes the requests of one connection in order.
+            // Record whether the mirror has to assume a minimum network delay to infer the order in which the source
+            // brokers executed the pipelined requests. With a single source broker the order is known, because a broker
+            // executes the requests of one connection in order.
             attempt.assumesLinkDelay =
                 topology.brokers.count > 1
                 && readings.assumesLinkDelay(shortestRoundTrip: roundTrip)
@@ -135,8 +142,8 @@ final class CutSearch {
                     producersWithoutPendingMarkers: reading.producersWithoutPendingMarkers)
             }
             sourceFailure = sourceFailure ?? failure
-            // The loop above has skipped the pipelined responses whose order of execution is uncertain. If too few
-            // responses remain, read the high watermarks again with sequential requests.
+            // `orderedReadings` omits a response if the source cluster may have executed its request out of order. If
+            // too few responses remain, read the high watermarks again, with one request at a time.
             continueReadings(of: attempt)
         }
     }
@@ -161,8 +168,9 @@ final class CutSearch {
         guard attempt.readingCount < HighWatermarkReadings.readingsPerSearch else {
             return needsConfirmation ? confirm(attempt) : finish(attempt)
         }
-        // Skip ListTransactions if possible, because its response lists all transactional IDs and can be large. The
-        // list is needed only if the records up to the new high watermarks may contain new transactions.
+        // ListTransactions shows which producers have no commit or abort marker in flight. Skip that request unless the
+        // source's partitions may have new transactions, because the response lists all transactional IDs and can be
+        // large.
         guard needsConfirmation else {
             return readHighWatermarks(attempt, producersWithoutPendingMarkers: [])
         }
@@ -171,9 +179,9 @@ final class CutSearch {
         }
     }
 
-    /// Verifies that all source brokers return the cached metadata, and then finishes `attempt`. A match proves that
-    /// the attempt has read the high watermarks from the current leaders, and that the source cluster has no partitions
-    /// that the cached metadata lacks.
+    /// Requests the metadata from all source brokers, checks that it matches the cached metadata, and then finishes
+    /// `attempt`. A match proves that `attempt` has read its high watermarks from the current leaders. A match also
+    /// proves that the cached metadata includes all partitions of the source cluster.
     private func confirm(_ attempt: CutAttempt) {
         source.confirm(topology) { [self] result in
             guard result.error == nil else { return fail(result.error) }

@@ -42,9 +42,9 @@ final class LogRangeReader {
         of partitions: [TopicPartition], in topology: ClusterTopology,
         then: @escaping (Offsets) -> Void
     ) {
-        // Do not share the fetch session that reads the high watermarks, because this request omits
-        // `__consumer_offsets`. A shared session would have to remove and add the partitions of that topic each time
-        // the two requests alternate.
+        // Use a separate fetch session for the log start offsets. The requests for high watermarks include
+        // `__consumer_offsets`, but the requests for log start offsets do not. A shared session would therefore have to
+        // remove and add that topic's partitions again and again.
         read(.earliest, of: partitions, in: topology, session: -1, then: then)
     }
 
@@ -88,8 +88,10 @@ final class LogRangeReader {
         }
     }
 
-    /// Merges the ListOffsets results in `listed` with the offsets that Fetch responses have returned for `partitions`.
-    /// The mirror uses Fetch for partitions without recent writes, because a fetch session omits unchanged partitions.
+    /// Returns the ListOffsets results in `listed`, extended with the offsets of `partitions` from the Fetch responses.
+    ///
+    /// `partitions` are the partitions without recent writes. Fetch is a cheap way to read their offsets, because an
+    /// incremental Fetch response omits the partitions that have not changed.
     private func adding(
         _ spec: OffsetSpec, of partitions: [TopicPartition], from responses: [Responses],
         to listed: Offsets

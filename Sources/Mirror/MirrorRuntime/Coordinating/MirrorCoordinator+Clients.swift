@@ -10,9 +10,9 @@ internal import WireMessages
 /// The requests with which the mirror periodically lists the source cluster's users, quotas and share groups. The
 /// mirror does not copy these entities, but reports those that this cluster lacks.
 extension MirrorCoordinator {
-    /// Reads the source cluster's SCRAM users, quotas and share groups into `following.clients`. Each list keeps its
-    /// earlier value after a transient error, because the operator needs the lists most when the source cluster has
-    /// been lost.
+    /// Reads the lists of the source cluster's SCRAM users, quotas and share groups into `following.clients`. After a
+    /// transient error, the previous list is kept. An operator can then still see the lists after the source cluster
+    /// has been lost, which is when they matter most.
     func readClients(in topology: ClusterTopology, then: @escaping () -> Void) {
         readCredentials { [self] in
             readQuotas { [self] in readShareGroups(in: topology, then: then) }

@@ -9,14 +9,17 @@ internal import Model
 internal import Ports
 
 /// The methods with which the mirror's coordinator finds and stores failover cuts, and completes a planned failover
-/// (`--switch`). A failover cut is the offset at which a failover would end a log.
+/// (`--switch`). A failover cut is a set of offsets, one for each partition, at which a failover can truncate the
+/// mirrored logs without splitting a transaction.
 extension MirrorCoordinator {
-    /// The log start offsets usually advance with each new failover cut (the offsets at which a failover would end the
-    /// logs). If the coordinator finds no new cut for this long, it advances the log start offsets without a cut, and
-    /// repeats that update at this interval.
+    /// The interval at which the coordinator advances the mirrored logs' start offsets while it finds no new failover
+    /// offsets. Normally, the coordinator advances the start offsets whenever it stores new failover offsets.
     private static let logStartInterval = Duration.seconds(5)
 
-    /// Searches for new failover cuts and stores them. `then` receives the cause if some topics have no new cut.
+    /// Computes and stores new failover offsets, which are the offsets at which a failover would end the mirrored logs
+    /// without splitting a transaction.
+    ///
+    /// - Parameter then: The completion handler. It receives an error if some topics did not get new failover offsets.
     func takeCut(
         in topology: ClusterTopology, _ planner: MirrorPlanner,
         then: @escaping (BackupError?) -> Void
@@ -62,9 +65,12 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Advances the log start offsets toward the source cluster's log start offsets while some topics get no failover
-    /// cut, for example because a disk is full. `then` receives true if the mirror's metadata has changed. This method
-    /// reports no failure, because the coordinator already reports the missing cut, and calls this method again later.
+    /// Advances the log start offsets toward the source cluster's log start offsets. The log start offsets normally
+    /// advance together with the failover offsets, at which a failover would end the logs. This method is for periods
+    /// in which some topics get no new failover offsets, for example because a disk is full.
+    ///
+    /// `then` receives true if the mirror's metadata has changed. The method reports no failure, because the
+    /// coordinator already reports the missing failover offsets and calls this method again later.
     private func advanceLogStarts(
         of all: [MirroredTopic], in topology: ClusterTopology, _ planner: MirrorPlanner,
         _ progress: MirrorProgress, then: @escaping (_ hasChanged: Bool) -> Void

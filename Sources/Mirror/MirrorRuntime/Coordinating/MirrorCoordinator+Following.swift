@@ -57,8 +57,9 @@ extension MirrorCoordinator {
             if result.error == nil {
                 following.reportMessages(planner)
             } else {
-                // Repeat an interrupted comparison of the configs and ACLs without delay, so that a planned failover
-                // cannot finish without the resulting changes.
+                // The error may have interrupted the comparison of the two clusters' configs and ACLs. Make that
+                // comparison due again at once, so that a planned failover cannot finish before the differences have
+                // been copied.
                 (following.refreshTime, following.configChanges) = (.zero, [:])
             }
             then(result)
@@ -86,8 +87,9 @@ extension MirrorCoordinator {
         inspect(compared.filter { topics[$0] != nil }, new: new, in: topology) {
             [self] result, unreadable, progress in
             guard let found = result.value else { return then(result.map { _ in false }) }
-            // Fail if the configs of a new topic cannot be read. The next failover offsets must not omit that topic,
-            // because a transaction may already have written to it.
+            // Fail if the configs of a new topic cannot be read, instead of continuing without that topic. A
+            // transaction may already have written to the topic. The topic must therefore be included when the mirror
+            // next computes the offsets to which a failover truncates the logs.
             if let name = new.first(where: {
                 found.configs[$0] == nil && found.errors[$0] != .topicAuthorizationFailed
             }) {
@@ -129,7 +131,8 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Adds the source cluster's current compaction configs to the change that stores a failover cut.
+    /// Reads the source cluster's current compaction configs, and adds them to `cut`. `cut` is the metadata change that
+    /// stores the mirror's new failover offsets.
     func addCompactionConfigs(
         to cut: ClusterMirrorChange, _ planner: MirrorPlanner,
         then: @escaping SourceCluster.Completion<ClusterMirrorChange>
@@ -138,8 +141,8 @@ extension MirrorCoordinator {
         source.configs(of: topics, keys: MirrorPlanner.compactionConfigs) { result in
             then(
                 result.flatMap { found in
-                    // Ignore TOPIC_AUTHORIZATION_FAILED, because a missing permission to describe the configs must not
-                    // prevent new failover cuts. The periodic comparison of the configs reports the missing permission.
+                    // Ignore TOPIC_AUTHORIZATION_FAILED, so that the failover offsets advance even if the mirror may
+                    // not describe the configs. The periodic comparison of the configs reports the missing permission.
                     if let problem = found.problem,
                         found.errors.values.contains(where: { $0 != .topicAuthorizationFailed })
                     {
@@ -287,9 +290,11 @@ extension MirrorCoordinator {
     }
 
     /// Submits independent metadata changes one after the other, so that a rejected change does not block the other
-    /// changes. `then` receives the revision of the mirror's metadata after the last change. After a retriable error,
-    /// `then` receives that error instead, and the coordinator computes no new failover offsets yet. Failover offsets
-    /// that omit a new topic could include only a part of a transaction.
+    /// changes. `then` receives the revision of the mirror's metadata after the last change.
+    ///
+    /// If a change fails with a retriable error, this method stops and passes the error to `then`. The coordinator then
+    /// postpones the computation of new failover offsets. These offsets could otherwise split a transaction, because
+    /// the mirror may still lack a new topic to which the transaction wrote.
     private func submit(
         _ changes: ArraySlice<(change: ClusterMirrorChange, newTopic: Identifier?)>,
         at revision: Int64,

@@ -10,9 +10,10 @@ internal import ServerCore
 /// The description of the mirror that its coordinator contributes to the cluster's health report
 /// (docs/design/health.md).
 extension MirrorCoordinator {
-    /// Returns the mirror's state for the health report, without sending a request. The topics' phases and the ages of
-    /// their failover cuts come from the current metadata and the current time. A coordinator that is stuck therefore
-    /// cannot report an outdated, healthy state.
+    /// Returns the mirror's state for the health report, without sending a request.
+    ///
+    /// Each topic's phase and the age of its failover offsets are computed from the current metadata and the current
+    /// time. A coordinator that is stuck therefore cannot keep reporting an old, healthy state.
     ///
     /// - Parameter own: The current report of the coordinator's shard.
     func healthData(with own: ClusterMirrorReport) -> MirrorHealthData.Progress? {

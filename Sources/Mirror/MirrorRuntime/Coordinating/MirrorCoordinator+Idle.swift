@@ -8,13 +8,14 @@ internal import Mirroring
 internal import Model
 internal import Ports
 
-/// The cheaper checks that the mirror's coordinator runs instead of searching for a new failover cut while the source
-/// cluster is idle (decision 0520).
+/// The checks that the mirror's coordinator runs while the source cluster is idle (decision 0520). These checks replace
+/// the more expensive search for new offsets at which a failover would split no transaction.
 extension MirrorCoordinator {
-    /// Advances the timestamp of the stored failover cut (the offsets at which a failover would end the logs) if the
-    /// source cluster is still idle. The source is idle if neither this cluster's partition leaders nor the reader of
-    /// `__consumer_offsets` have fetched a change. Otherwise this method clears `idleSource`. The method sends no
-    /// request to the source cluster.
+    /// Advances the timestamp of the stored failover offsets if the source cluster is still idle. If the source cluster
+    /// is no longer idle, this method clears `idleSource`.
+    ///
+    /// This method sends no request to the source cluster. The source counts as idle as long as this cluster has
+    /// fetched no change from the mirrored partitions or from the source's `__consumer_offsets`.
     func renewCutIfIdle(_ planner: MirrorPlanner, then: @escaping () -> Void) {
         guard let idle = idleSource else { return then() }
         let (topics, queryTime) = (planner.mirror.topics, loop.wallTime)
@@ -32,23 +33,23 @@ extension MirrorCoordinator {
             cut.times = cut.times.mapValues { _ in time }
             history.recordUnchanged(of: topics.filter(\.state.phase.isCopying), until: time)
             store(cut, planner) { [self] error in
-                // After an error, stop treating the source cluster as idle. The regular search for a failover cut then
-                // reports the error if it persists.
+                // After an error, stop treating the source cluster as idle. The coordinator then computes the failover
+                // offsets in the normal way again, and reports the error if it persists.
                 if error != nil { idleSource = nil }
                 then()
             }
         }
     }
 
-    /// Polls an idle source cluster for changes that its Fetch responses do not show. `then` receives true if the
-    /// source cluster has not changed.
+    /// Checks whether a source cluster that has been idle is still unchanged. This method looks only for changes that
+    /// Fetch responses do not reveal, such as new topics. `then` receives true if nothing has changed.
     func pollIdleSource(_ topology: ClusterTopology, then: @escaping (_ isUnchanged: Bool) -> Void)
     {
         guard let idle = idleSource, idle.topology == topology else { return then(false) }
         guard idle.hasPartitions else { return then(true) }
-        // If the mirror has gained the permission to read `__consumer_offsets` since it stored its failover offsets,
-        // treat the source as changed. The mirror then computes new failover offsets, with exact group offsets from
-        // that topic.
+        // The mirror may have gained the permission to read `__consumer_offsets` after it last stored the offsets for a
+        // failover. In that case, report a change although the source cluster is idle. The mirror then computes these
+        // offsets again, and takes the exact consumer group offsets from `__consumer_offsets`.
         guard !reader.isReading else {
             return then(currentPlanner()?.mirror.hasExactOffsets == true)
         }

@@ -48,22 +48,26 @@ final class MirrorCoordinator {
     var knownTopicIDs: Set<TopicID> = []
     /// The result of the latest check for writes that the former source cluster has accepted after a failover.
     var formerSource = MirrorPlanner.FormerSourceTopics()
-    /// The state of the source cluster at the newest failover cut, or nil if the source may have changed since that
-    /// cut.
+    /// The state that the source cluster had when the mirror last computed its failover offsets (the offsets at which a
+    /// failover would end the logs). The value is nil if the source cluster may have changed since then.
     var idleSource: IdleSource?
     var switchProgress = SwitchProgress()
-    /// The time at which the coordinator next advances the log start offsets on their own, because it finds no new
-    /// failover cut. Normally, these offsets advance with each new cut, and the value is nil.
+    /// The time of the next separate update of the mirrored topics' log start offsets. Normally the value is nil,
+    /// because the coordinator updates the log start offsets whenever it finds new failover offsets. Separate updates
+    /// are needed only while the search for new failover offsets fails.
     var logStartTime: Instant?
-    /// The time of the newest failover cut. The cluster metadata can have an earlier time, because a cut with unchanged
-    /// offsets is not always stored.
+    /// The time of the newest failover offsets (the offsets at which a failover would end the logs). The time in the
+    /// cluster metadata can be earlier, because the coordinator does not always store a new time if the offsets are
+    /// unchanged.
     var confirmedCutTime = Timestamp.none
-    /// The reason why the planned failover (`--switch`) could not finish at the latest failover cut, or nil.
+    /// The reason why the planned failover (`--switch`) cannot finish yet, or nil. The coordinator updates this value
+    /// each time it stores the offsets at which a failover would end the mirrored logs.
     var switchProblem: String?
     /// The reason why the planned failover (`--switch`) could not make the source cluster's topics read-only or read
     /// their log end offsets, or nil.
     var fenceProblem: String?
-    /// The progress reports that the destination's brokers returned for the latest query of `advance()`.
+    /// The latest reports from the destination cluster's brokers on the mirror's progress. `advance()` requests these
+    /// reports.
     private(set) var latestReports: [ClusterMirrorReport] = []
     private(set) var isClosed = false
     /// The revision of the mirror's metadata after the coordinator's latest change. The coordinator makes no decision
@@ -131,7 +135,8 @@ final class MirrorCoordinator {
         report.warnings += warnings.map { $0.truncated(toBytes: 2_000) }
     }
 
-    /// Returns the planner for this broker's metadata, or nil until that metadata has the coordinator's latest change.
+    /// Returns a planner that works on this broker's current metadata. Returns nil if that metadata does not yet
+    /// include the last change that this coordinator has submitted to the controller.
     func currentPlanner() -> MirrorPlanner? {
         let context = manager.context
         guard context.image.revision(ofMirror: name) ?? -1 >= submittedRevision else { return nil }
@@ -280,8 +285,8 @@ final class MirrorCoordinator {
         }
     }
 
-    /// Reads the source cluster's metadata, copies its new topics, configs and ACLs, and then searches for a new
-    /// failover cut.
+    /// Reads the source cluster's metadata, and copies its new topics, configs and ACLs. Then searches for newer
+    /// offsets at which a failover could end the mirrored logs without splitting a transaction.
     private func readSource(_ planner: MirrorPlanner, roundStart start: Instant) {
         let mirror = planner.mirror
         let needsSource = mirror.topics.contains {
@@ -301,9 +306,9 @@ final class MirrorCoordinator {
             sourceFailure = result.error.map { ($0.description, sourceFailure?.since ?? start) }
             guard let topology = result.value else { return finishRound(from: start, result.error) }
             guard !isClosed else { return }
-            // Make the source cluster's topics writable again after a cancelled planned failover. A failed request is
-            // retried only after a pause, so that a source that keeps rejecting the request does not prevent new
-            // failover cuts.
+            // Make the source cluster's topics writable again after a cancelled planned failover. If the request fails,
+            // wait before retrying it. Otherwise a source that always rejects the request would keep the mirror from
+            // computing new failover offsets.
             if mustUnfence, loop.now >= unfencing.retryTime {
                 return unfence(planner) { [self] error in
                     unfencing = (

@@ -3,8 +3,8 @@ internal import MirrorCore
 internal import Model
 internal import Ports
 
-/// The reader of the source cluster's `__consumer_offsets`, from which a failover cut takes its group offsets. It
-/// stores no batches.
+/// The reader of the source cluster's `__consumer_offsets` topic. The reader provides the consumer group offsets for a
+/// failover, and does not store the batches that it reads.
 final class OffsetsReader {
     private final class Target: CopyTarget {
         /// The backoff after an authorization failure. It is long so that retries do not fill the source cluster's
@@ -55,9 +55,9 @@ final class OffsetsReader {
     private let loop: any EventLoop
     private let entropy: any RandomSource
     private var targets: [TopicPartition: Target] = [:]
-    /// The search for new failover offsets waits until this reader has read all records that were written to
-    /// `__consumer_offsets` before this time. The value is nil if no partition lags. The time stays fixed during the
-    /// wait, so that even a reader with a constant lag reaches it.
+    /// The time up to which this reader must read `__consumer_offsets` before the mirror computes new failover offsets,
+    /// or nil if no partition lags. This time does not advance while the mirror waits. Otherwise, a reader with a
+    /// constant lag would never reach it.
     private var requiredTime: Timestamp?
     /// The time since which each partition's fetches have failed.
     private var failingSince: [TopicPartition: Instant] = [:]
@@ -79,9 +79,11 @@ final class OffsetsReader {
         }
     }
 
-    /// Reads the partitions of `__consumer_offsets` in `topology`, or no partition if `topology` is nil. A partition
-    /// whose log has changed at the source cluster, or whose tombstones may have been missed, is read again from its
-    /// start.
+    /// Reads the partitions of `__consumer_offsets` in `topology`, or no partition if `topology` is nil.
+    ///
+    /// The reader starts again at the beginning of a partition in these cases:
+    /// - The source cluster has recreated the topic, or its log no longer agrees with the records that were read.
+    /// - Compaction may have removed a tombstone before the reader fetched it.
     func follow(_ topology: ClusterTopology?) {
         var current: [TopicPartition: Target] = [:]
         let partitions =
@@ -102,13 +104,14 @@ final class OffsetsReader {
         fetcher.assign(targets.sorted { $0.key < $1.key }.map(\.value))
     }
 
-    /// Returns a partition of `__consumer_offsets` that this reader has not caught up with. Returns nil if there is no
-    /// such partition, in which case the search for a failover cut (the offsets at which a failover would end the logs)
-    /// may begin.
+    /// Returns a partition of `__consumer_offsets` that this reader has not caught up with, or nil if there is no such
+    /// partition.
     ///
-    /// A cut includes a non-transactional offset commit only if that commit was read before the search began. If the
-    /// reader has only just started, a cut could therefore move the consumer groups back to very old offsets. A
-    /// partition that cannot be read delays the search only for `CutSelection.unreadableGracePeriod`.
+    /// The mirror waits for a nil result before it selects the offsets for a failover. The selection includes a
+    /// non-transactional offset commit only if the reader has already read that commit. With a reader that lags, a
+    /// failover could therefore move the consumer groups back to very old offsets.
+    ///
+    /// The method ignores a partition that has been unreadable for `CutSelection.unreadableGracePeriod`.
     func findLaggingPartition() -> TopicPartition? {
         var failing: [TopicPartition: Instant] = [:]
         for (partition, target) in targets where target.problem != nil {
@@ -142,8 +145,8 @@ final class OffsetsReader {
 
     func problem(of partition: TopicPartition) -> String? { targets[partition]?.problem }
 
-    /// Frees the memory that this reader uses to track completed transactions. The reader keeps the transactions that
-    /// are still needed by a pending attempt in `history` to find failover offsets.
+    /// Forgets completed transactions in order to free memory. Keeps the transactions that the mirror still needs for
+    /// the unfinished computations of failover offsets in `history`.
     func forgetTransactions(before history: CutHistory) {
         for (partition, target) in targets {
             let offset = history.firstNeededOffset(of: partition) ?? target.copy.position

@@ -19,8 +19,9 @@ internal import ServerCore
 /// and the source cluster's log have the same records, and verifies the last shared batch.
 final class ReplicaCopy: CopyTarget {
     private static let deniedBackoff = Duration.seconds(2)
-    /// The maximum number of bytes that the check for missed tombstones (`TombstoneCheck`) reads from the local log to
-    /// compare them with one Fetch response of the source cluster.
+    /// The maximum number of bytes that `TombstoneCheck` reads from the local log for each Fetch response of the source
+    /// cluster. That check compares the two logs to find tombstones that the source removed before the mirror copied
+    /// them.
     private static let checkBytesMax = 4 << 20
 
     let partition: Partition
@@ -32,8 +33,8 @@ final class ReplicaCopy: CopyTarget {
     private let leaderEpoch: LeaderEpoch
     /// The offset at which this object began to fetch the partition from the source cluster.
     private var start: Offset
-    /// The end offset of the records that both clusters have, or nil until the source cluster has confirmed that
-    /// offset. Only the phase `logAlignment` sets this value.
+    /// The offset up to which the local log matches the source cluster's log, or nil while that offset is unknown. The
+    /// value is set only in the phase `logAlignment`, in which the mirror compares the two logs.
     private var sharedEnd: Offset?
     /// The log end offset before the latest append. The next fetch from the source cluster waits until the high
     /// watermark has reached this offset, so that this cluster's followers do not fall behind.
@@ -47,11 +48,11 @@ final class ReplicaCopy: CopyTarget {
     /// The reason why the latest step of the check for missed tombstones (`TombstoneCheck`) has failed, or nil.
     private var checkProblem: String?
 
-    /// Starts to copy a partition at the end of its local log. In the phase `logAlignment`, starts to compare the log
-    /// with the source cluster's log instead.
+    /// Starts to copy a source partition, beginning at the end of the local log. If the topic is in the phase
+    /// `logAlignment`, this object compares the local log with the source cluster's log instead of copying.
     ///
-    /// - Parameter caughtUpTime: A time at which the source partition had no record beyond the stored failover cut,
-    ///   which is the offset at which a failover would end the log.
+    /// - Parameter caughtUpTime: The initial time from which the partition's lag is measured. The mirror must already
+    ///   have copied every record that the source partition had at that time.
     init(_ partition: Partition, _ mirror: PartitionMirrorState, caughtUpTime: Timestamp)
         throws(LogError)
     {
@@ -73,8 +74,9 @@ final class ReplicaCopy: CopyTarget {
             }
             end.maxProducerID = partition.highestAssignedProducerID
         }
-        // Resume the check for missed tombstones if compaction has left an offset gap after the stored failover offset
-        // (`mirror.cut.endOffset`). The gaps before that offset have already passed the check.
+        // An offset gap from compaction can hide a tombstone that the mirror never copied, so the mirror checks each
+        // gap. The gaps below `mirror.cut.endOffset` have already passed that check. Resume the check if the log has a
+        // later gap.
         end.hasUncheckedGaps =
             !isAligning && partition.settings.cleaning != nil
             && partition.log.copiedGapEnd.rawValue > mirror.cut.endOffset
@@ -138,10 +140,12 @@ final class ReplicaCopy: CopyTarget {
     }
 
     func append(_ append: PartitionCopy.Append) {
-        // Let the next fetch continue the check for missed tombstones only if the fetched batches have no offset gaps
-        // left by compaction. Each new gap can restart that check from the beginning.
+        // Fetches alternate between copying records and checking for missed tombstones (`TombstoneCheck`). If the
+        // fetched batches have offset gaps from compaction, keep copying instead, because each new gap can restart the
+        // check from the beginning.
         isCheckNext = !append.hasGaps
-        // Let the check for missed tombstones skip deleted records. The check ends if no records remain to compare.
+        // The check for missed tombstones cannot compare records below the local log start offset, so advance the check
+        // to that offset. Then end the check if no records remain to compare.
         copy.check?.skip(to: partition.log.logStartOffset)
         copy.concludeCheck()
         guard !isAligning else {
@@ -165,9 +169,11 @@ final class ReplicaCopy: CopyTarget {
         }
     }
 
-    /// True if this cluster has deleted old records since the failover, but the source cluster still has these records.
-    /// The failback must then copy the whole log. The value is false if even the oldest remaining local batch is older
-    /// than the retention time, because the deleted records have then expired and need not be copied.
+    /// True if the failback must copy the whole log, because this cluster has deleted old records that the source
+    /// cluster still has.
+    ///
+    /// Expired records need not be copied, so they do not count. The deleted records count as expired if the oldest
+    /// batch in the local log is older than the retention time.
     private var lacksSharedRecords: Bool {
         let log = partition.log
         guard copy.sourceStart < min(log.earliestOffset, start) else { return false }
@@ -220,8 +226,9 @@ final class ReplicaCopy: CopyTarget {
 
     func check(_ response: PartitionCopy.Response) {
         isCheckNext = false
-        // Ignore the response if the local log no longer has the offset that the check for missed tombstones must
-        // compare next. The next call of `append` advances the check to the log start offset.
+        // `copy.check` compares the local log with the source's log to detect missed tombstones. Ignore the response if
+        // the check's position is below the local log start offset. The next call of `append` moves the position to the
+        // log start offset.
         guard isCurrent, copy.check?.position ?? .none >= partition.log.logStartOffset else {
             return
         }
@@ -304,8 +311,8 @@ final class ReplicaCopy: CopyTarget {
 
     private func completeAlignment(_ report: inout ClusterMirrorReport.Partition) {
         guard let sharedEnd, let mirror = partition.mirror else { return }
-        // Fail if the local log diverges from the source's log at a lower offset than the `--start` command has
-        // computed. That command has compared only the log end offsets, which do not reveal rewritten records.
+        // Fail if the two clusters share fewer records than the `--start` command expected. That command compares only
+        // the log end offsets, so it cannot detect records that one cluster has rewritten.
         let expectedEnd = min(partition.log.logEndOffset, Offset(mirror.cut.sharedEndOffset))
         guard start >= expectedEnd || mirror.topic.isConfirmed else {
             report.problem =
@@ -315,10 +322,12 @@ final class ReplicaCopy: CopyTarget {
                 + "with --yes."
             return report.isFailed = true
         }
-        // Fail if the local log has records that the source cluster lacks, and the operator has not agreed to their
-        // removal. The `--start` command can overlook such records for two reasons: the topic was still writable when
-        // the command compared the log end offsets, and the command assumes that the former source of a planned
-        // failover has received only transaction markers.
+        // Fail if the local log has records that the source cluster lacks, unless the operator has agreed to remove
+        // them. The `--start` command also looks for such records, but can miss them in two cases:
+        //
+        // - The local topic was still writable when the command compared the log end offsets.
+        // - The topic had left this cluster in a planned failover. The command then assumes that only transaction
+        //   markers were appended to the local log afterwards.
         let ownStart = max(Offset(mirror.cut.ownRecordsOffset), partition.log.logStartOffset)
         guard mirror.topic.isConfirmed || partition.hasOnlyMarkers(from: ownStart) else {
             report.problem =

@@ -8,7 +8,8 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// A partition of the source cluster that a `SourceFetcher` copies, and the destination of its batches.
+/// The local copy of one partition of the source cluster. A `SourceFetcher` fetches the partition's batches and passes
+/// them to this object.
 protocol CopyTarget: AnyObject {
     var copy: PartitionCopy { get set }
     var sourceTopicID: TopicID { get }
@@ -21,12 +22,15 @@ protocol CopyTarget: AnyObject {
     /// (`TombstoneCheck`). The value is nil if the next fetch copies new records.
     var checkOffset: Offset? { get }
 
-    /// Returns true if the destination can accept more batches from the source cluster's leader in `leaderEpoch`.
+    /// Returns true if this copy of the partition can accept more batches from the source cluster.
+    ///
+    /// - Parameter leaderEpoch: The partition's leader epoch in the source cluster.
     func isReady(forSourceEpoch leaderEpoch: LeaderEpoch) -> Bool
-    /// Appends the batches that continue the local log. Called after each successful Fetch response.
+    /// Appends newly fetched batches to the end of the local log. Called after each successful Fetch response.
     func append(_ append: PartitionCopy.Append)
-    /// Compares the response to a fetch at `checkOffset` with the local log. The comparison detects tombstones that the
-    /// source cluster has removed before the mirror copied them. The response is empty if the fetch has failed.
+    /// Compares the local log with the source records that a fetch at `checkOffset` has reread. A key that only the
+    /// local log still has can show that the mirror has missed that key's tombstone. `response` is empty if the fetch
+    /// has failed.
     func check(_ response: PartitionCopy.Response)
     /// Called if the source cluster's log has diverged from the copy: `epoch` ends at `end` in the source, which is
     /// before the end of the copy (KIP-320).
@@ -40,7 +44,8 @@ protocol CopyTarget: AnyObject {
 final class SourceFetcher {
     /// The fetch state of one leader of the source cluster.
     private final class Leader {
-        /// The leader's partitions. The first partition has priority if the response cannot hold all records.
+        /// The partitions that the mirror fetches from this source broker. If a response cannot hold the records of all
+        /// partitions, the first partition in this list is served first.
         var targets: [any CopyTarget] = []
         let session = SourceFetchSession()
         var isFetching = false

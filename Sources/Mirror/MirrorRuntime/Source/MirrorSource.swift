@@ -15,8 +15,9 @@ struct MirrorSource {
 
     /// The time limit of a request that transfers no records.
     static let controlTimeout = Duration.seconds(5)
-    /// The time after which the search for a failover cut continues without a source broker that does not respond. The
-    /// partitions that the unresponsive broker leads get no new cut.
+    /// How long the mirror waits for an unresponsive source broker while it computes new failover offsets (the offsets
+    /// at which a failover would end the logs). After this time, the mirror continues without that broker. The
+    /// partitions that the broker leads get no new failover offsets.
     private static let failureTimeout = Duration.seconds(10)
 
     let definition: ClusterMirrorDefinition
@@ -72,7 +73,8 @@ struct MirrorSource {
 }
 
 extension SourceCluster {
-    /// Reads the topology, and fails unless the brokers belong to the cluster `clusterID`.
+    /// Reads the source cluster's topics and partition leaders. Fails if the cluster ID in the response is not
+    /// `clusterID`.
     func topology(ofCluster clusterID: String, then: @escaping Completion<ClusterTopology>) {
         topology { [self] result in
             switch result {

@@ -184,8 +184,9 @@ public struct Explainer: Sendable {
                 var topic = await collector.fetchOrRecordMissing(
                     "The partitions of \(name)", { try result.get() })
             else { continue }
-            // Keep all partitions of a topic that is assigned to members, because the topic may have new partitions
-            // that are not assigned yet. For any other topic, keep only the partitions that the group knows.
+            // If a topic is assigned to members, keep all its partitions, because the topic may have new partitions
+            // that are not assigned yet. For any other topic, keep only the partitions for which the group has
+            // committed offsets.
             if !assignedTopics.contains(name) {
                 topic.partitions.removeAll {
                     !partitions.contains(TopicPartition(name, $0.partition))
@@ -227,8 +228,8 @@ public struct Explainer: Sendable {
             observations = ExplanationChecks.observations(evidence)
             remedy = .restoreCoordinator(TopicPartition(topic.name, number))
         }
-        // The coordinator is confirmed as unavailable if a finding is an error, or if a broker has returned an error
-        // code. Even a timeout error contains the last error code that a broker has returned.
+        // A timeout alone does not prove that the coordinator is unavailable. Proof is either a finding with the
+        // severity `error`, or a request attempt that has failed for a reason other than a timeout.
         let isConfirmed =
             findings.contains { $0.severity == .error } || failure.hasCauseOtherThanTimeout
         let finding =

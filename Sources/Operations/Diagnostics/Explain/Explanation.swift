@@ -62,8 +62,8 @@ public struct Explanation: Sendable {
             return "\(subject) shows no problem, but some evidence is missing."
         }
         let first = findings.first { $0.severity > .note && Self.state(of: $0) == state }
-        // If the first finding reports a lack of progress that the cluster may have caused, name the first error
-        // finding as the cause, rather than the lack of progress.
+        // A lack of progress can be a mere symptom of errors in the cluster. If `first` reports such a symptom, the
+        // summary names the first finding with the severity `error` as the cause instead.
         let cause =
             first?.isAttributedToCluster == true ? findings.first { $0.severity == .error } : first
         return "\(subject) is \(state.rawValue)." + (cause.map { " " + $0.problem } ?? "")

@@ -50,7 +50,8 @@ extension [BrokerTieredPartitions] {
 
 extension Admin {
     /// Returns true if the cluster has the topic `__remote_log_metadata`. In such a cluster, any topic may have records
-    /// in remote storage, because a topic can lose its config `remote.storage.enable` (docs/design/tiered-storage.md).
+    /// in remote storage, even a topic whose configs no longer contain `remote.storage.enable`
+    /// (docs/design/tiered-storage.md).
     package func hasRemoteLogMetadataTopic() async throws(ClientError) -> Bool {
         try await describeTopics([.remoteLogMetadataTopic]).contains { $0.1.value != nil }
     }

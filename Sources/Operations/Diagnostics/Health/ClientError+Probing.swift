@@ -15,7 +15,8 @@ extension ClientError {
         }
     }
 
-    /// True if the error is not a timeout, or if an attempt has failed for another reason before the timeout.
+    /// True if the request has failed for a reason other than a timeout. This includes a request that finally timed out
+    /// after an attempt had failed for another reason.
     package var hasCauseOtherThanTimeout: Bool {
         guard case .timedOut(_, _, let cause?) = self else { return !isTimeout }
         return FailureEvidence(cause) != .timeout
@@ -41,8 +42,9 @@ extension ClientError {
 }
 
 extension ClusterDescription {
-    /// True if the broker that sent this description reports that it has had no contact with a controller for several
-    /// seconds. A dedicated controller reports no metadata age, and Apache Kafka sends no report.
+    /// True if the broker that described the cluster reports that it has had no contact with a controller for several
+    /// seconds. Always false for a dedicated controller, whose health report has no `metadataAge`. Also false for
+    /// Apache Kafka, which sends no health report.
     var reportsLostContact: Bool {
         healthReport?.isMetadataStale == true && healthReport?.metadataAge != nil
     }

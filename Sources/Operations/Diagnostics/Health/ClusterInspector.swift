@@ -36,8 +36,8 @@ package struct ClusterInspector: Sendable {
     package func inspect(
         using probe: ClusterProbe, until deadline: Instant, readsTimestamps: Bool = false
     ) async -> ClusterProbe.Outcome {
-        // The probe gets only two thirds of the time, so that an unresponsive server cannot prevent the examination of
-        // the other servers.
+        // Give the initial probe of the cluster only two thirds of the time until `deadline`. Even if one server does
+        // not respond, time then remains to collect the details of the other servers.
         let probeDeadline = deadline - (deadline - SystemClock.monotonic()) / 3
         let outcome = await withDeadline(probeDeadline) { await probe.probeUntilConfirmed() }
         guard case .snapshot(let probed) = outcome else { return outcome }
@@ -211,8 +211,9 @@ package struct ClusterInspector: Sendable {
         func all(_ response: NodeResponse) -> [BrokerID: NodeResponse] {
             Dictionary(ids.map { ($0, response) }) { $1 }
         }
-        // Only a Martlet broker can relay the request. A server that has returned a health report runs Martlet. Use the
-        // address at which that server responded, because its advertised address may be wrong.
+        // Choose a broker that forwards the request to the controllers. Only Martlet brokers can do this, and they are
+        // the servers that have returned a health report. Use the address at which the broker responded, because its
+        // advertised address may be wrong.
         let relays = snapshot.views.compactMap { view in
             view.cluster.healthReport.map { (id: $0.brokerID, address: view.address) }
         }.filter { snapshot.healthReport(of: $0.id) != nil }

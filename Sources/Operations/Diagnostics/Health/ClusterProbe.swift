@@ -71,9 +71,11 @@ package actor ClusterProbe {
         self.topics = topics
     }
 
-    /// Probes the cluster repeatedly, until no failure is suspected or `confirmationTime` has passed. If a suspected
-    /// failure is based on a request timeout, the time limit is two thirds of `operationTimeout` instead of
-    /// `confirmationTime`.
+    /// Probes the cluster, and repeats the probe while connection errors or timeouts suggest a failure. The repetition
+    /// shows whether the failure persists. Returns the outcome of the last complete probe.
+    ///
+    /// The method stops repeating after `confirmationTime`. If a request has timed out, the time limit is two thirds of
+    /// `operationTimeout` instead.
     package func probeUntilConfirmed() async -> Outcome {
         let start = SystemClock.monotonic()
         var outcome = await run(awaitsAllServers: true)

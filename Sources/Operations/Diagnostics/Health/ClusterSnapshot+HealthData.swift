@@ -100,7 +100,7 @@ extension QuorumDescription {
 }
 
 extension [ProbeRound.Failure] {
-    /// The finding for a probe round in which every server has failed.
+    /// The health finding to report if a `ClusterProbe` has contacted the servers and every request has failed.
     package var noResponseFinding: HealthFinding {
         HealthReport.noResponseFinding(
             hasTimeout: contains(where: \.error.isTimeout),

@@ -28,8 +28,8 @@ package struct ClusterSnapshot: Sendable {
 
     package var cluster: ClusterDescription
     package var quorum = Result<QuorumDescription, ClientError>.failure(.closed)
-    /// The address of the server that has returned `cluster`. The probe selects the server that most likely has the
-    /// newest metadata.
+    /// The address of the server that returned the description in `cluster`. Among the servers that responded, this
+    /// server is the most likely to have the newest metadata.
     var source: ServerAddress?
     /// The results of connecting to the unfenced brokers.
     package var reachability: [BrokerID: Reachability] = [:]

@@ -1,8 +1,8 @@
 internal import ClientRuntime
 package import Health
 
-/// The health findings of one probe round that can block a tool's command. The findings are divided into suspected
-/// failures and failures that the controller has confirmed.
+/// The problems that one health probe of the cluster has found, and that can keep a tool's command from completing. The
+/// problems are divided into suspected failures and failures that the controller has confirmed.
 package struct HealthAssessment: Sendable {
     /// Failures that the probe inferred from connection errors and timeouts. A normal failover briefly causes the same
     /// errors, so a tool reports these failures only if they persist.

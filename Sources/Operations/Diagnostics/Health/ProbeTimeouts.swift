@@ -15,11 +15,12 @@ struct ProbeTimeouts: Hashable, Sendable {
 
     /// The timeout of DescribeQuorum, which the probe sends on an open connection.
     var quorum: Duration { response * 3 / 5 }
-    /// The timeout for the retry of DescribeQuorum within one probe round.
+    /// The timeout of the second DescribeQuorum request, if `ClusterProbe` retries that request while it queries the
+    /// cluster.
     var quorumRetry: Duration { response * 2 / 5 }
 
-    /// Raises the response timeout to at least twice the time that the fastest server took to respond, up to
-    /// `responseMax`.
+    /// Raises the response timeout to twice `elapsed` if the timeout is lower, but never above `responseMax`. `elapsed`
+    /// is the time until the first server responded to the probe.
     mutating func firstResponseArrived(after elapsed: Duration) {
         response = min(max(response, elapsed * 2), Self.responseMax)
     }

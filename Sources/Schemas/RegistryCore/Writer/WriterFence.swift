@@ -13,16 +13,18 @@ public struct FencedBatch: Hashable, Sendable {
 ///
 /// All instances write as the same idempotent producer. An instance becomes the writer by appending a *claim*, which is
 /// a record with the next producer epoch. From then on, the broker rejects the batches of all earlier epochs (KIP-360).
-/// Once an instance has read its own claim as the last claim in the topic, it has read all records of other instances,
-/// and no other instance can append without a new claim. Safety does not depend on the election of the writer, which
-/// only keeps the instances from fencing each other repeatedly.
 ///
-/// A claim contains a fencing token, which encodes the producer ID and the 15 bits of the epoch. The highest epoch of a
-/// producer ID is used only for a claim, which fences that producer ID before the next producer ID is used.
+/// The instance then reads the topic. If its own claim is the last claim, the instance has read all records of the
+/// other instances. No other instance can append without a new claim. Safety therefore does not depend on the election
+/// of the writer. The election only keeps the instances from fencing each other repeatedly.
 ///
-/// The last claim in the log is only a hint for the next token, because a claim may be forged or lost to compaction. If
-/// the hint is wrong, the instance finds a usable token from the broker's responses. That takes a few claims for each
-/// producer ID that has been used.
+/// Each claim contains a *token*, which is a number that encodes the producer ID and the epoch. When a producer ID runs
+/// out of epochs, the writers move to the next producer ID. Before that move, a claim with the highest epoch fences the
+/// old producer ID. No other records are written with the highest epoch.
+///
+/// An instance normally takes the token that follows the last claim in the topic. That token can be wrong, because a
+/// claim may be forged or lost to compaction. The instance then tries higher tokens until the broker accepts a claim.
+/// This search takes a few claims for each producer ID that has been used.
 public struct WriterFence: Sendable {
     /// The first producer ID that writers use. Controllers allocate IDs from 0 upwards and never reach this ID.
     private static let firstProducerID: Int64 = 0x7352 << 48

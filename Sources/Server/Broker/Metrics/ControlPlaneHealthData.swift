@@ -8,8 +8,9 @@ internal import Ports
 internal import Raft
 internal import ServerCore
 
-/// The inputs of the health checks that can be read only on the metadata loop, such as the metadata image and the
-/// quorum's state. The metadata loop only copies the image, and another event loop examines the image's partitions.
+/// The metadata image and the quorum's state, as inputs for the health checks. These values can be read only on the
+/// event loop that handles metadata. That loop only copies the image, and another event loop examines the image's
+/// partitions.
 struct ControlPlaneHealthData: Sendable {
     let image: MetadataImage
     let quorum: QuorumState
@@ -19,8 +20,8 @@ struct ControlPlaneHealthData: Sendable {
     init(of controlPlane: ControlPlane, _ node: Node) {
         let (raft, loop) = (controlPlane.quorum.raft, controlPlane.loop)
         image = controlPlane.publisher.image
-        // Heartbeat responses renew the broker's lease, and the renewals pause briefly during a controller failover.
-        // Treat the metadata as current if the lease was still being renewed one second ago.
+        // A broker's metadata counts as current if the controller was still answering the broker's heartbeats one
+        // second ago. The tolerance of one second covers the short pause of the responses during a controller failover.
         hasCurrentMetadata =
             raft.isLeader || node.isOpen && node.lease.isRenewing(at: loop.now - .seconds(1))
         let reachesNoLeader =
@@ -29,8 +30,8 @@ struct ControlPlaneHealthData: Sendable {
         if let description = raft.description(wallTime: loop.wallTime) {
             quorum = .described(QuorumHealthData(description))
         } else if reachesNoLeader, !controlPlane.hasPeerWithController {
-            // Report "no leader" under the same condition as the command-line tools: no reachable broker is in contact
-            // with a controller.
+            // No reachable broker is in contact with a controller, so report "no leader". The command-line tools apply
+            // the same rule.
             quorum = .noLeader
         } else {
             quorum = .unknown(reason: "this node is not the quorum leader")
@@ -54,7 +55,8 @@ extension QuorumHealthData {
 extension ClusterHealthData {
     /// Creates the input of the health checks from one node's own state and its copy of the cluster metadata.
     ///
-    /// - Parameter includesMetadata: False to omit the other brokers and the topics, because the image may be stale.
+    /// - Parameter includesMetadata: Pass false if the node's copy of the metadata may be stale. The result then omits
+    ///   the other brokers and the topics.
     init(
         of node: Node, _ own: NodeHealthData, _ view: ControlPlaneHealthData?,
         includesMetadata: Bool, at now: Instant

@@ -10,8 +10,9 @@ internal import Synchronization
 /// The last check of the readiness probe `/ready`. It passes once this broker's replicas have caught up far enough that
 /// another broker can be stopped safely, as in a rolling restart (docs/design/health.md).
 ///
-/// After the check has passed once, it always passes. A broker that falls behind later still serves its clients. All
-/// brokers can also fall behind at the same time, and would then all be reported as not ready.
+/// After the check has passed once, it always passes, because a broker that falls behind later still serves its
+/// clients. Also, if the check could fail again, all brokers could fall behind and be reported as not ready at the same
+/// time.
 final class ReplicaCatchUpCheck: Sendable {
     private let node: Node
     private let shard: LoopBound<Shard>
@@ -29,7 +30,8 @@ final class ReplicaCatchUpCheck: Sendable {
         }
         let bound = LoopBound(done, on: loop)
         shard.post { [self] shard in
-            // The shard's event loop only copies the metadata image. The partitions are examined on the caller's loop.
+            // On the shard's event loop, only get the current metadata image. Then return to the caller's event loop to
+            // examine the partitions in that image.
             let image = shard.context.image
             bound.post { [self] done in done(problem(in: image)) }
         }

@@ -21,7 +21,8 @@ final class AppendQueue: Sendable {
     }
 
     private struct State {
-        /// The term in which this node is the active leader, or nil.
+        /// The Raft term in which the queue accepts appends. The value is nil if this node is not the leader, or is not
+        /// yet ready to append as the leader.
         var term: Term?
         var nextOffset = Offset.zero
         var batches: [SharedBytes] = []
@@ -52,11 +53,11 @@ final class AppendQueue: Sendable {
         state.withLock { $0 = State(term: term, nextOffset: nextOffset) }
     }
 
-    /// Passes the queued batches and the offset after their last record to `write`. Removes the batches from the queue
-    /// unless `write` throws.
+    /// Calls `write` with the queued batches and the offset that follows their last record. Then empties the queue,
+    /// unless `write` has thrown.
     ///
-    /// `write` may add control records, and returns the new end of the log. It runs under the lock, so that no append
-    /// can take the offsets of these control records.
+    /// `write` may append additional control records, and must return the new log end offset. `write` runs under the
+    /// queue's lock, so that no concurrent append is assigned the offsets of these control records.
     func drain(_ write: ([SharedBytes], _ nextOffset: Offset) throws(LogError) -> Offset)
         throws(LogError)
     {

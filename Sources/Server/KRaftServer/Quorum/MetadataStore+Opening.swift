@@ -58,13 +58,14 @@ extension MetadataStore {
         }
     }
 
-    /// Creates or removes the marker files that restrict how this controller takes part in elections if it may have
-    /// lost metadata records or its stored vote (docs/design/quorum.md and decision 0146). Call this method before the
-    /// Raft state machine is created.
+    /// Creates or removes the marker files that restrict this controller's participation in elections. The restrictions
+    /// apply if the controller may have lost metadata records or its stored vote (docs/design/quorum.md and decision
+    /// 0146). Call this method before the Raft state machine is created.
     ///
-    /// - Parameter partitionDirectories: The log directories that hold the node's partitions. If the metadata log is
-    ///   empty although a partition log exists, the node has lost its metadata, unless the partition log was restored
-    ///   from a backup. A node without partition logs may be new.
+    /// A node with an empty metadata log may simply be new. If the node also has partition logs, however, it has lost
+    /// its metadata. Partition logs that were restored from a backup are an exception.
+    ///
+    /// - Parameter partitionDirectories: The log directories that hold the node's partitions.
     /// - Returns: True if the metadata log is shorter than it was in an earlier run of the node.
     @discardableResult
     package func updateMarkers(
@@ -110,8 +111,12 @@ extension MetadataStore {
         return isRolledBack
     }
 
-    /// Returns true if the log ends below the metadata offset in the high watermark checkpoints, for example because
-    /// the metadata directory was restored from an old disk snapshot. Otherwise, this method sets `checkpointedEnd`.
+    /// Returns true if the metadata log has been rolled back, for example because its directory was restored from an
+    /// old disk snapshot.
+    ///
+    /// A controller stores an offset of the metadata log in the high watermark checkpoint of each log directory. The
+    /// log has been rolled back if it ends below the highest of these offsets. Otherwise, this method sets
+    /// `checkpointedEnd` to that offset.
     private func detectRollback(_ partitionDirectories: [String])
         throws(MetadataStoreError) -> Bool
     {

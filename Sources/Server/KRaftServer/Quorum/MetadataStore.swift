@@ -42,8 +42,8 @@ package final class MetadataStore {
     let openedAt: Timestamp
     package let dataLossMarker: DataLossMarker
     let newVoterMarker: NewVoterMarker
-    /// The highest metadata offset that the high watermark checkpoint files contained at startup. Zero if the metadata
-    /// log ended below that offset, which means that the log was rolled back.
+    /// The highest offset that the high watermark checkpoint files stored for the metadata log at startup. The value is
+    /// zero instead if the metadata log was rolled back, that is, if the log ended below the stored offset.
     var checkpointedEnd = Offset.zero
     /// The disk space reserved for the metadata log.
     package var reserve: DiskReserve?

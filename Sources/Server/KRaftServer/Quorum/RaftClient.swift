@@ -113,8 +113,9 @@ package final class RaftClient {
         at firstOffset: Offset? = nil
     ) throws(ProposeError) -> Offset {
         precondition(!records.isEmpty, "an append must contain records")
-        // This `while` loop repeats only if a voter set change has taken the offset for which the batches were encoded.
-        // Each voter set change needs at least one Raft commit, so the loop cannot spin.
+        // The batches are encoded for a specific base offset. This `while` loop repeats only if a voter set change was
+        // appended at that offset in the meantime. Each voter set change needs at least one Raft commit, so the loop
+        // cannot spin.
         while true {
             let base = firstOffset ?? appendQueue.nextOffset
             let (batches, end): ([SharedBytes], Offset)

@@ -8,9 +8,8 @@ extension RaftDriver {
     /// The maximum number of callers that may wait for the voters to confirm this node's leadership. Further callers
     /// immediately receive false.
     private static let confirmationWaitersMax = 10_000
-    /// If the voters last confirmed this node's leadership this long ago, `confirmLeadership` requests a new
-    /// confirmation. The old confirmation is still usable at that time, so later callers do not have to wait for the
-    /// voters.
+    /// The age at which `confirmLeadership` renews the voters' last confirmation that this node is the leader. The
+    /// renewal starts while the old confirmation is still usable, so that callers do not have to wait for the voters.
     static let confirmationRenewalAge = Duration.milliseconds(150)
 
     struct ConfirmationWaiter {

@@ -12,8 +12,9 @@ extension RaftDriver {
     /// The backoff before the driver writes the queued batches again after the disk was full.
     private static let writeRetryBackoff = Duration.milliseconds(50)
 
-    /// Writes the controller's queued batches to the metadata log, unless the driver is busy with Raft effects. A
-    /// suspended driver calls this method again when it resumes.
+    /// Writes the controller's queued batches to the metadata log. Does nothing while the driver is processing events
+    /// of the Raft state machine, or is suspended to wait for work on another thread. A suspended driver calls this
+    /// method again when it resumes.
     func writeQueuedBatches() {
         guard !isRunning, !isSuspended, !isStopped, writeRetryTimer == nil, !appendQueue.isEmpty
         else { return }

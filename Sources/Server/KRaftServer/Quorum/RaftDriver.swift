@@ -136,7 +136,8 @@ package final class RaftDriver {
     }
 
     /// Passes an event to the Raft state machine ahead of all pending effects and events. The driver uses this method
-    /// to report the result of the effect that it is executing, and the batches that it has written for the controller.
+    /// to report the result of the effect that it is executing. The driver also uses this method to report that it has
+    /// appended the controller's batches to the log.
     func handleFirst(_ event: @escaping Event) {
         urgent.append(event)
         run()

@@ -2,27 +2,30 @@ package import Controller
 package import Model
 private import Synchronization
 
-/// The table of broker sessions with which the quorum loop responds to heartbeats while the controller is busy
+/// A table of broker sessions, from which the Raft event loop answers broker heartbeats while the controller is busy
 /// (decision 0510). Thread-safe.
 ///
-/// The controller still handles every heartbeat, in the order of arrival. A broker's session *opens* when the
+/// The controller still handles every heartbeat later, in the order of arrival. A broker's session *opens* when the
 /// controller first responds that the broker is unfenced. The session closes when the controller decides to fence or
-/// replace the broker. Each response from this table renews the broker's lease, and two rules ensure that the lease
-/// expires before the broker is fenced:
+/// replace the broker.
+///
+/// Each answer from this table renews the broker's lease. The lease is the period in which the broker may assume that
+/// it still leads its partitions, so it must expire before the broker is fenced. Two rules ensure this:
 ///
 /// - The controller cannot close a session while a heartbeat of that broker is queued. The controller's session
 ///   timeouts therefore take into account every heartbeat that was answered from the table.
-/// - The table answers no heartbeat of a broker while a queued heartbeat of that broker requests a state change,
-///   because that change may be a fencing.
+/// - While a queued heartbeat requests a state change, the table answers no further heartbeats of that broker. The
+///   requested change may fence the broker.
 package final class BrokerSessionTable: Sendable {
-    /// The controller's latest heartbeat response to an unfenced broker. The quorum loop may send this response again
-    /// while the controller is busy.
+    /// The latest heartbeat response that the controller has sent to an unfenced broker. While the controller is busy,
+    /// the event loop that runs Raft may answer the broker's heartbeats with this response.
     package struct Grant: Equatable, Sendable {
         package let term: Term
         package let reply: BrokerHeartbeatReply
         /// The last committed offset of the metadata log at the time of the response.
         package let committedOffset: Offset
-        /// The offline log directories that the broker reported in the heartbeat to which `reply` responded.
+        /// The offline log directories that the broker listed in its heartbeat request. `reply` is the response to that
+        /// request.
         let offlineDirectories: [DirectoryID]
     }
 
@@ -34,8 +37,9 @@ package final class BrokerSessionTable: Sendable {
         /// can respond to it.
         fileprivate let requestsChange: Bool
 
-        /// The response to this heartbeat may renew the broker's lease only if the voters have confirmed this
-        /// controller's leadership at this time or later (decision 0010).
+        /// The time of the oldest acceptable confirmation from the voters that this controller still leads the quorum.
+        /// If the latest confirmation is older, the heartbeat response must not renew the broker's lease (decision
+        /// 0010).
         package var confirmationMin: Instant { arrival - ControllerSettings.confirmationAgeMax }
     }
 
@@ -47,17 +51,20 @@ package final class BrokerSessionTable: Sendable {
     }
 
     private struct Session: Equatable {
-        /// The heartbeat response that the quorum loop may repeat, or nil while the broker's session is closed.
+        /// The controller's latest heartbeat response to this broker. While the controller is busy, the Raft event loop
+        /// may answer the broker's heartbeats with this response. The value is nil until the controller has responded
+        /// that the broker is unfenced, and after the controller has decided to fence or replace the broker.
         var grant: Grant?
         var queuedCount = 0
         /// The number of this broker's queued heartbeats that request a state change, such as fencing or a shutdown.
         var changeCount = 0
     }
 
-    /// The session of each broker that has queued heartbeats, or whose last heartbeat response may be repeated.
+    /// The brokers' sessions. A broker has an entry while one of its heartbeats is queued, or while the quorum loop may
+    /// answer its heartbeats by resending the controller's last response.
     private let sessions = Mutex<[Key: Session]>([:])
 
-    /// Records that a heartbeat has arrived and waits for the controller. The caller must then pass the result to
+    /// Records that a heartbeat has arrived and is queued for the controller. The caller must then pass the result to
     /// `ControllerDriver.heartbeat`.
     package func enqueue(_ request: BrokerHeartbeat, at now: Instant) -> QueuedHeartbeat {
         update(Key(request)) { session in
@@ -78,16 +85,17 @@ package final class BrokerSessionTable: Sendable {
         }
     }
 
-    /// Returns the controller's previous response if the quorum loop may repeat it for `heartbeat`. Returns nil if the
-    /// heartbeat must wait for the controller.
+    /// Returns the controller's previous response to the broker, if that response may be reused to answer `heartbeat`.
+    /// Returns nil if `heartbeat` must wait until the controller handles it.
     package func grant(for heartbeat: QueuedHeartbeat) -> Grant? {
         update(Key(heartbeat.request)) { session in
             heartbeat.requestsChange || session.changeCount > 0 ? nil : session.grant
         }
     }
 
-    /// Stores the controller's response to the heartbeat `request`, so that the quorum loop may repeat the response for
-    /// later heartbeats. Call this method only after the metadata record that unfenced the broker has been committed.
+    /// Stores the controller's response to the heartbeat `request`. The event loop that runs Raft can then answer the
+    /// broker's later heartbeats with the same response, without waiting for the controller. Call this method only
+    /// after the metadata record that unfenced the broker has been committed.
     func open(_ request: BrokerHeartbeat, _ grant: Grant) {
         update(Key(request)) { $0.grant = grant }
     }

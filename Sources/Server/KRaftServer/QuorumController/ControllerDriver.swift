@@ -126,9 +126,9 @@ extension ControllerDriver {
         switch predecessor {
         case .steppedDown(let instant): controller.previousControllerResigned(at: instant)
         case .lost(let leader) where !leader.hasExited:
-            // The previous controller may still be running, and can renew broker leases for up to `confirmationAgeMax`
-            // after the voters last confirmed its leadership. Treat the end of that period as the time of its
-            // resignation (docs/design/replication.md).
+            // The previous controller may still be running. It can renew broker leases for up to `confirmationAgeMax`
+            // after the voters last confirmed it as the leader. Therefore assume that the previous controller resigns
+            // only when `confirmationAgeMax` has passed (docs/design/replication.md).
             controller.previousControllerResigned(
                 at: loop.now + ControllerSettings.confirmationAgeMax)
         case .lost(let leader):
@@ -174,7 +174,7 @@ extension ControllerDriver {
     /// Validates the records, appends them to the metadata log and applies them to the controller's uncommitted state.
     ///
     /// - Throws: NOT_CONTROLLER if the append failed. The same error is thrown if the records would fence or replace a
-    ///   broker that has a heartbeat waiting for the controller. The caller may retry.
+    ///   broker while a heartbeat from that broker is queued but not yet processed. The caller may retry.
     private func append(_ list: [MetadataRecord], at firstOffset: Offset? = nil)
         throws(ControllerError)
     {
@@ -332,8 +332,9 @@ extension ControllerDriver {
 extension ControllerDriver {
     package typealias HeartbeatOutcome = Result<BrokerHeartbeatReply, ControllerError>
 
-    /// Handles a broker heartbeat that was recorded with `BrokerSessionTable.enqueue`. The broker's session timeout is
-    /// suspended while the response waits for a commit, or for the voters to confirm this controller's leadership.
+    /// Handles a broker heartbeat that was queued with `BrokerSessionTable.enqueue`. The response may have to wait for
+    /// a commit, or for the voters to confirm this controller's leadership. The broker's session cannot time out during
+    /// that wait.
     package func heartbeat(
         _ heartbeat: BrokerSessionTable.QueuedHeartbeat,
         completion: @escaping (HeartbeatOutcome) -> Void
@@ -343,8 +344,8 @@ extension ControllerDriver {
         let (request, pendingBefore) = (heartbeat.request, controller.lastPendingOffset)
         let reply: BrokerHeartbeatReply
         do throws(ControllerError) {
-            // Record the heartbeat even if the controller is overloaded, because the quorum loop may already have
-            // responded to it and renewed the broker's lease.
+            // Record the heartbeat even if the controller is overloaded. The event loop that runs Raft may already have
+            // responded to this heartbeat, and that response has renewed the broker's lease.
             reply = try perform { controller, _ throws(ControllerError) in
                 try controller.heartbeat(request, now: loop.clock)
             }

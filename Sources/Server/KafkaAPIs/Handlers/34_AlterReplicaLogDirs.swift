@@ -25,9 +25,11 @@ enum AlterReplicaLogDirsHandler {
         /// The reason why the target directory accepts no replica, or nil if the directory is usable.
         let targetError: ErrorCode?
 
-        /// The error that rejects the move regardless of the replica's state, or nil. A topic is invalid if its name is
-        /// too long for the name of the future log's directory, because a restarted broker derives the partition from
-        /// that directory name.
+        /// The error that rejects the move regardless of the replica's state, or nil.
+        ///
+        /// The move is rejected if the topic name is too long to fit into the directory name of the future log. A
+        /// restarted broker reads the topic and the partition from that directory name, so the name must not be
+        /// shortened.
         var requestError: ErrorCode? {
             LogDirectoryName.future(name, .zero).hasPrefix("\(name).")
                 ? targetError : .invalidTopicException

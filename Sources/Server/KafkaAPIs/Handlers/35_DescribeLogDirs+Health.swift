@@ -19,7 +19,8 @@ extension DescribeLogDirsHandler {
     /// Responds with this node's health data, which the tools and the console evaluate (docs/design/health.md).
     static func describeHealth(_ scope: RequestScope) {
         let (context, shard) = (scope.context, scope.shard)
-        // Tools send this request only to the advertised address, so the request proves that the address is reachable.
+        // Record that a client has reached this broker's advertised address. The tools send this request only to that
+        // address.
         shard.context.node.health.recordClient(context.header.clientID)
         let collector = ResultCollector<ShardHealthData>(count: shard.peers.count) { shards in
             shard.observeNode(with: shards) { field in

@@ -166,9 +166,11 @@ extension RequestScope {
 }
 
 extension ResponseMessage {
-    /// True if the response contains NOT_CONTROLLER, because the controller resigned or could not write its log before
-    /// it completed the request. `ResponseErrors` keeps only the first errors of a response. These errors suffice,
-    /// because such a failure affects all valid resources of the request.
+    /// True if the response contains NOT_CONTROLLER. That error means that the controller resigned, or could not write
+    /// its log, before it completed the request.
+    ///
+    /// This property examines only the first `ResponseErrors.entriesMax` errors. That is enough, because the controller
+    /// returns NOT_CONTROLLER for every resource in the request that has passed validation.
     fileprivate var reportsNotController: Bool {
         var errors = ResponseErrors()
         collectErrors(into: &errors)

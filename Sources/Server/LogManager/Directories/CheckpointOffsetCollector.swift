@@ -9,8 +9,8 @@ package final class CheckpointOffsetCollector {
         var offsets: Offsets = [:]
         /// Directories in which a log could not be closed.
         var failed: Set<DirectoryID> = []
-        /// For each log directory, the closed logs that are incomplete or damaged. Apache Kafka must not start on a
-        /// directory that has such a log.
+        /// For each log directory, the closed logs that are incomplete or damaged. A directory with such a log must not
+        /// be handed over to an Apache Kafka broker, because Kafka would not handle the loss or the damage safely.
         var obstacles: [DirectoryID: [HandOverObstacle]] = [:]
     }
 

@@ -63,8 +63,9 @@ package final class CleanerThreadPool: Sendable {
         }
     }
 
-    /// Returns the cleaner thread for the next step of the log `name`. This method runs on the directory's background
-    /// thread, because creating a thread opens the log directory, which can block.
+    /// Returns the cleaner thread that will run the next unit of background work for the log `name`. This method may
+    /// create a thread, which opens the log directory and can therefore block. For that reason, the method runs on the
+    /// directory's background thread.
     private func assignThread(to name: TopicPartition, threadCount: Int) -> any Flusher {
         state.withLock { state in
             let index =

@@ -13,8 +13,8 @@ package final class DeletedLogInventory: Sendable {
         case keep
         /// The topic is being undeleted, so its logs are released only if the disk is completely full.
         case keepUnlessFull
-        /// The logs of the deleted topic are kept even if the disk is full, because the controller has suspended
-        /// deletions on this broker after a quorum recovery.
+        /// Keep the deleted topic's logs even if the disk is full. This applies while the controller suspends all
+        /// deletions on this broker, which it does after the metadata quorum was lost and recovered.
         case hold
         case release
     }

@@ -9,11 +9,11 @@ package struct FileSystemUsage: Equatable, Sendable {
         case ample
         /// The node removes the files that it can lose without harm:
         /// - deleted segments and deleted logs that are waiting for `file.delete.delay.ms`
-        /// - copies of removed records (set-aside entries) whose removal from the log has lost no data
+        /// - safety copies of records that were removed from a log (set-aside entries), if the removal lost no data
         /// - local segments that are also in tiered storage
         case low
-        /// In addition to the files that it removes at the level `low`, the node removes the logs of deleted topics
-        /// that it has retained for an undeletion, oldest first.
+        /// The node removes the same files as at the level `low`. The node also removes the logs of deleted topics,
+        /// oldest first. These logs were kept so that an operator could restore the topics.
         case critical
     }
 

@@ -7,9 +7,9 @@ package import ServerCore
 /// The marker file that records the host and path at which a registered broker last used a log directory. The file's
 /// name contains a hash of the host name, the listeners and the directory's path.
 ///
-/// A copy of the log directory has the same directory ID as the original, and a broker that starts on the copy may
-/// advertise the same address. The marker file distinguishes such a broker from a restart of the registered broker
-/// (docs/design/replication.md).
+/// The marker file shows whether the registered broker has restarted, or whether another broker has started on a copy
+/// of the log directory. The directory ID and the advertised address cannot show this, because both brokers can have
+/// the same values (docs/design/replication.md).
 package struct LocationMarker: Sendable {
     private static let prefix = ".martlet_location."
     private static let hostNamePath = "/proc/sys/kernel/hostname"

@@ -110,7 +110,7 @@ package final class LogDirectoryHandle: Sendable {
     /// True while the disk is full. Appends are rejected unless they may use the `DiskReserve`, and reads continue.
     package var isFull: Bool { full.load(ordering: .acquiring) }
 
-    /// True while bytes or inodes are scarce. Files that the node can lose without harm must then be removed at once.
+    /// True while the disk has few free bytes or inodes. The node must then delete nonessential files immediately.
     package var isLowOnSpace: Bool { isFull || low.load(ordering: .relaxed) }
 
     /// The space reserved for the metadata log, for recovery and for internal topics. Nil until the node has started.
@@ -125,7 +125,8 @@ package final class LogDirectoryHandle: Sendable {
         isLowOnSpace ? nil : storedReserve.withLock { $0?.tails }
     }
 
-    /// Runs a write without which the node cannot start. On a full disk, the write uses the disk reserve.
+    /// Runs a write that the node needs in order to start. If the disk is full, the write uses the disk space that the
+    /// node has reserved (`DiskReserve`).
     func withReserve(_ write: () throws(LogError) -> Void) throws(LogError) {
         guard let reserve else { return try write() }
         try reserve.withFallback(write)
@@ -156,8 +157,8 @@ package final class LogDirectoryHandle: Sendable {
             extraInodes: reserve?.missingInodes ?? 0)
     }
 
-    /// Applies a measurement of the disk. Clears the full state and returns true if enough space is free again. Blocks
-    /// on disk I/O.
+    /// Updates the directory's state from a new measurement of the disk's free space. If the directory was marked as
+    /// full and has enough space again, this method removes that mark and returns true. Blocks on disk I/O.
     func applyMeasurement(_ usage: FileSystemUsage) throws(FileError) -> Bool {
         low.store(usage.pressure >= .low, ordering: .relaxed)
         guard isFull, hasSpaceForAppends(usage) else { return false }
@@ -239,7 +240,8 @@ package final class LogDirectoryHandle: Sendable {
 
     // MARK: Journal
 
-    /// The journal may use at most the size of its file system divided by this value.
+    /// Limits the journal's size to a fraction of its file system. A value of 16 allows at most 1/16 of the file
+    /// system.
     private static let diskToJournalRatio: Int64 = 16
 
     /// Empties the journal, so that it accepts new entries. The previous process's entries must have been replayed and

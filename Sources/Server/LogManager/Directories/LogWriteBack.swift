@@ -47,10 +47,11 @@ package final class LogWriteBack {
     private var ownerNumber = 0
     private var jobCount = 0
     private var jobs: [Int: Job] = [:]
-    /// For each log, the queued flush that has not begun yet. That flush will also cover the batches that the log
-    /// writes to the journal in the meantime, so these batches need no further flush job.
+    /// For each log, the flush job that is queued but has not started yet. The job will also flush the batches that are
+    /// appended before it starts, so these batches need no job of their own.
     private var waitingJobs: [ObjectIdentifier: Job] = [:]
-    /// The job of each log that has a checkpoint in flight. A log has at most one checkpoint in flight.
+    /// For each log, the flush job that is currently running for a checkpoint request. At most one such job runs for a
+    /// log at a time.
     private var runningCheckpoints: [ObjectIdentifier: Job] = [:]
     private var lastCommit = Instant.zero
 
@@ -77,8 +78,9 @@ package final class LogWriteBack {
         }
     }
 
-    /// Records that this event loop has just started to make new appends durable in the log directory, and starts the
-    /// background flushes that are due. The pace of these flushes depends on the time of the latest such activity.
+    /// Records the current time as the start of the latest commit, and starts the background flushes that are due.
+    /// Here, a commit is the disk I/O that makes new appends durable. The background flushes run at a faster pace if
+    /// the log directory has had no recent commit.
     package func commitsStarted() {
         lastCommit = loop.now
         advance()
@@ -137,7 +139,8 @@ package final class LogWriteBack {
         return job
     }
 
-    /// Starts the flushes that are due on any event loop, and schedules the timer for the next flushes.
+    /// Starts all of the log directory's flushes that are due, including the flushes that other event loops have
+    /// queued. Then schedules the timer for the next flushes.
     func advance(firedTimer: Instant? = nil) {
         let (tails, descriptors) = (
             directory.reserve?.tails, context.node.world.fileSystem.descriptorPressure
@@ -158,7 +161,9 @@ package final class LogWriteBack {
 
     // MARK: Flushes
 
-    /// Flushes the logs of the jobs that the scheduler has selected.
+    /// Runs the pending log flushes that the scheduler has selected.
+    ///
+    /// - Parameter numbers: The keys of these flushes in `jobs`.
     func flush(_ numbers: ArraySlice<Int>) {
         var (rest, began) = (numbers, loop.clock)
         var (flushes, finished) = ([Flush](), [Job]())
@@ -317,8 +322,8 @@ package final class LogWriteBack {
         }
     }
 
-    /// Returns a job to the queue of pending flushes. The journal keeps its copies of the log's batches until the job's
-    /// flush has succeeded.
+    /// Puts `job`, an unfinished flush of one log, back into the queue of pending flushes. The journal keeps its copies
+    /// of that log's batches until the flush has succeeded.
     private func requeue(_ job: Job, for reason: WriteBackScheduler.Queue.Reason) {
         let key = ObjectIdentifier(job.log)
         if runningCheckpoints[key] === job { runningCheckpoints[key] = nil }

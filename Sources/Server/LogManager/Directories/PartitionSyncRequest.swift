@@ -43,8 +43,8 @@ package struct PartitionSyncRequest {
     /// Reports the result of a sync to the partitions of `group`. Returns false if the caller must sync these
     /// partitions again.
     ///
-    /// The sync fails with `notFound` if a log was deleted or moved before the sync of its file system directory could
-    /// run. That error is not a failure of the log directory, so this method only returns false.
+    /// The sync can fail with `notFound` because a partition's log was deleted or moved in the meantime. That error is
+    /// not a disk failure. In that case, this method reports nothing to the partitions and returns false.
     package static func complete(
         _ group: [Self], _ failure: FileError?, in directory: LogDirectoryHandle
     )

@@ -20,22 +20,24 @@ package struct StoredRegistration: Hashable, Sendable {
     }
 }
 
-/// The `.martlet_registration` file in each log directory, which stores the broker epoch under which the directory is
-/// in use.
+/// The `.martlet_registration` file in each log directory. The file stores the epoch of the broker that uses the
+/// directory.
 ///
-/// Kafka has only the clean shutdown marker, and assumes that any other shutdown may have lost the latest records of a
-/// log (KIP-966). Martlet syncs before it acknowledges, so a killed broker that restarts with the same directories has
-/// every acknowledged record. Such a broker reports the stored epoch and remains eligible for leadership.
+/// Kafka has only a clean shutdown marker, and assumes that any other shutdown may have lost the latest records of a
+/// log (KIP-966). Martlet syncs records before it acknowledges them. A killed broker that restarts with the same
+/// directories therefore has every acknowledged record. Such a broker reports the stored epoch to the controller, and
+/// remains eligible for leadership.
 ///
-/// The outcome of a registration is unknown until the controller's response arrives. A broker process therefore stores
-/// its incarnation ID before it registers, and is not unfenced until it has stored the response. If the process is
-/// killed in between, the next process registers with the same incarnation ID and receives the epoch.
+/// A broker can be killed after it has sent its registration, but before it has stored the new epoch. The broker
+/// therefore stores its incarnation ID before it registers. After a restart, the broker registers with the same
+/// incarnation ID, and the controller returns the epoch. The broker stays fenced until it has stored that epoch.
 ///
-/// The file contains the epoch, the incarnation ID if any, and one line per directory with the directory's ID and path.
-/// That list lets a node identify a directory whose disk has failed. A controlled shutdown replaces the epoch with the
-/// word `stopping`, and keeps the list.
-///
-/// The word `journal` follows the epoch if the directory has a journal, so that a restart detects a missing journal.
+/// The file contains:
+/// - The broker epoch. A controlled shutdown replaces the epoch with the word `stopping`.
+/// - The word `journal`, if the directory has a journal. This word lets a restart detect a missing journal.
+/// - The incarnation ID, if any.
+/// - One line for each log directory, with the directory's ID and path. These lines let a node identify a directory
+///   whose disk has failed. A controlled shutdown keeps these lines.
 package struct RegistrationFile: Sendable {
     static let name = LogDirectory.registrationFileName
     private static let incarnationPrefix = "incarnation "
@@ -107,8 +109,8 @@ package struct RegistrationFile: Sendable {
         try write([epoch] + (attempt ?? []), directories)
     }
 
-    /// Durably removes the broker epoch from the registration file, and keeps the list of directories. Afterwards, only
-    /// a clean shutdown marker preserves the broker epoch. Blocks on disk I/O.
+    /// Durably removes the broker epoch from the registration file, and keeps the file's list of directories. The next
+    /// startup can then learn the previous broker epoch only from a clean shutdown marker. Blocks on disk I/O.
     ///
     /// - Parameter directories: All directories of the node, including the failed directories.
     package func withdraw(keeping directories: [LogDirectoryHandle]) throws(FileError) {

@@ -42,9 +42,11 @@ final class WriteBackScheduler: Sendable {
         }
     }
 
-    /// Queues a flush of a log, or adds another reason to a flush that is already queued. The reason `journaledCommit`
-    /// means that the log is about to write batches to the journal. The journal then keeps all entries that it writes
-    /// from now on, until this flush has succeeded.
+    /// Queues a flush of a log. If a flush of the log is already queued, this method adds `reason` to that flush.
+    ///
+    /// The reason `journaledCommit` means that the log is about to write batches to the journal. The journal must keep
+    /// these batches until the log's segments are synced. It therefore discards no new entry until the flush has
+    /// succeeded.
     func add(_ id: EntryID, for reason: Queue.Reason, now: Instant) {
         state.withLock { state in
             let position = reason == .journaledCommit ? journal?.retainGroups() : nil
@@ -78,8 +80,8 @@ final class WriteBackScheduler: Sendable {
     /// `firedTimer`.
     ///
     /// - Parameter load: The directory's load as measured by the calling event loop. This method also takes the
-    ///   journal's utilization into account. `load.lastCommit` may be outdated, because the scheduler uses the latest
-    ///   value that any event loop has passed.
+    ///   journal's utilization into account. An outdated `load.lastCommit` is harmless, because the scheduler keeps the
+    ///   latest time that any event loop has passed.
     func advance(under load: Queue.Load, firedTimer: Instant?, now: Instant) -> Instant? {
         var load = load
         load.pressure = max(load.pressure, journal?.usedFraction ?? 0)

@@ -12,7 +12,8 @@ internal import Telemetry
 package final class LogMaintenanceScheduler {
     static let descriptorCheckInterval = Duration.seconds(1)
     private static let activeSegmentCheckInterval = Duration.seconds(10)
-    /// The time between the start of a checkpoint pass and the write of the recovery point checkpoint.
+    /// How long the scheduler waits between starting the periodic sync of all logs and writing the recovery point
+    /// checkpoint files. The delay gives the syncs time to finish.
     package static let recoveryPointDelay = Duration.seconds(2)
 
     private let node: Node
@@ -31,8 +32,8 @@ package final class LogMaintenanceScheduler {
     /// The earliest time for the next periodic high watermark checkpoint of each directory.
     private var nextHighWatermarkCheckpoint: [DirectoryID: Instant] = [:]
 
-    /// Returns the metadata log's offset for the high watermark checkpoint files. If the result is zero, these files
-    /// get no entry for the metadata log.
+    /// Returns the offset below which the metadata log is both committed and synced. The scheduler writes this offset
+    /// to the high watermark checkpoint files, unless the offset is zero.
     package var metadataEnd: () -> Offset = { .zero }
 
     package init(
@@ -349,8 +350,8 @@ package final class LogMaintenanceScheduler {
                         for (kind, rows) in files { try open.directory.write(kind, rows) }
                     }
                     guard !result.failed.contains(id) else { return }
-                    // If a full disk has prevented opening the journal, the journal still has the previous process's
-                    // entries.
+                    // Empty the journal if it could not be opened because the disk was full. Such a journal still
+                    // contains the entries that the previous process wrote.
                     try open.handle.emptyClosedJournal(node)
                     try onDisk { () throws(FileError) in
                         try open.directory.markCleanShutdown(brokerEpoch: epoch)
@@ -402,7 +403,8 @@ private final class CheckpointFileWriter: Sendable {
 
     var failure: FileError? { firstFailure.withLock { $0 } }
 
-    /// Checks that the directory still exists, and writes `file` if its contents have changed. Blocks on disk I/O.
+    /// Checks that the log directory still exists. Then writes the checkpoint file that `file` describes, unless `file`
+    /// is nil or the file's contents are unchanged. Blocks on disk I/O.
     func write(_ file: (kind: OffsetCheckpoint.Kind, rows: [TopicPartition: Offset])?) {
         guard failure == nil else { return }
         do throws(FileError) {

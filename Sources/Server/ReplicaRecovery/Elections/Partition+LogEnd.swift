@@ -33,12 +33,13 @@ extension Partition {
     /// the log any more complete.
     ///
     /// No checksum covers the base offset and the leader epoch of a batch, so a damaged log can look longer than an
-    /// intact log. The result therefore excludes two kinds of records:
+    /// intact log. The result therefore treats the log as ending before the following records:
     ///
-    /// - The records from the first epoch that is higher than the partition's current leader epoch.
-    /// - The records at the end of the log that log recovery has marked as unreliable. These records are included if
-    ///   the replica has fetched further records after them, because a leader has then confirmed the log's end.
-    ///   Excluding the records in that case would let a shorter log win the election.
+    /// - The first batch whose leader epoch is higher than the partition's current leader epoch.
+    /// - Any records at the end of the log that log recovery has marked as unreliable.
+    ///
+    /// The second rule no longer applies once the replica has fetched more records after the unreliable records. A
+    /// leader has then confirmed the log's end, and excluding the records would let a shorter log win the election.
     func logSummary(epochCount: Int) -> (endOffset: Offset, epochEnds: [OffsetAndEpoch]) {
         var epochEnds: [OffsetAndEpoch] = []
         let impossibleEpoch = log.epochEntries.first { $0.epoch > assigned.leaderEpoch }

@@ -55,8 +55,8 @@ final class GapChecker {
         connections = ReplicaConnectionPool(replicaManager.context)
     }
 
-    /// Starts to compare the offset gaps in the partition's log with other replicas. Does nothing if the log has no
-    /// gaps to check, or if a check has already started.
+    /// Starts to check whether other replicas have records in the offset gaps of the partition's local log. Does
+    /// nothing if the log has no gaps to check, or if a check has already started.
     func watch(_ key: PartitionKey) {
         guard let partition = replicaManager.partitions[key], partition.log.needsGapConfirmation
         else {
@@ -69,7 +69,8 @@ final class GapChecker {
     }
 
     private func enqueue(_ key: PartitionKey) {
-        // Check non-compacted topics first, because an unchecked offset gap blocks consumers only in these topics.
+        // Check non-compacted topics first. In these topics, consumers cannot read past an offset gap until a check has
+        // confirmed that the gap is not a lost segment. In compacted topics, consumers do not wait for the check.
         let isUrgent = replicaManager.partitions[key]?.settings.cleaning == nil
         queue.insert(key, at: isUrgent ? 0 : queue.count)
         guard !isRunning else { return }
@@ -200,9 +201,9 @@ final class GapChecker {
     }
 
     private func confirm(_ partition: Partition) {
-        // Leave the offset gaps unconfirmed while records are known to be missing. The log's manifest file may not list
-        // the missing range yet. After a restart, only another check of the unconfirmed gaps would find that range
-        // again.
+        // Do not mark the offset gaps as legitimate while records are known to be missing. The missing range may not be
+        // stored in the log's manifest file yet, so a restart could forget the range. As long as the gaps are not
+        // marked, the broker checks them again after a restart, and finds the missing range again.
         guard partition.log.health.missingRanges.isEmpty || partition.assigned.replicas.count == 1
         else {
             return

@@ -90,7 +90,8 @@ final class LeadershipTransfer {
         reader.close()
         if let timer { context.loop.cancelTimer(timer) }
         timer = nil
-        // Defer the completion, because the replica may be in the middle of becoming a follower.
+        // Call `completion` only at the end of this event loop iteration. The caller may be in the middle of changing
+        // this replica from leader to follower.
         context.loop.atEndOfIteration { [completion] in completion() }
     }
 }

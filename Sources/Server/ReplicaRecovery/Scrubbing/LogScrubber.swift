@@ -64,7 +64,8 @@ final class LogScrubber {
     private var checkpointing: Set<PartitionKey> = []
     /// The segment faults that the scrubber has logged and that are not resolved yet.
     let findings: ScrubFindings
-    /// The leadership transfers of the leaders that have a corrupt range and are looking for a successor.
+    /// The leadership transfers in progress, by partition. A leader starts such a transfer when its log has corrupt
+    /// records.
     var leadershipTransfers: [PartitionKey: LeadershipTransfer] = [:]
     var damageWatches: [PartitionKey: DamageWatch] = [:]
     /// The corrupt offsets that the health reports list. A partition has an entry while its report timer runs.

@@ -180,9 +180,9 @@ final class SegmentRepair {
                     cause =
                         "the replica may not have the original batches, for example because of compaction"
                 }
-                // If the fetched batches have an unexpected leader epoch, the local leader epoch cache may be wrong.
-                // The cache's file has no checksum, and log recovery cannot detect an epoch that begins within corrupt
-                // batches.
+                // An unexpected leader epoch in the fetched batches may mean that the local leader epoch cache is
+                // wrong. The cache's file has no checksum. Also, log recovery misses an epoch that starts in a corrupt
+                // part of the log.
                 if case .unexpectedEpoch = error { repair.mismatch = .lostEpoch }
                 repair.dropSource(by: replica, cause, from: offset)
             }

@@ -31,9 +31,9 @@ struct InterruptedSwaps {
             + futures.filter { areAllDirectoriesOnline && !isComplete($0.path) }
         var present = Set(contents.values.flatMap { $0.logs.map(\.partition) })
         for (directory, name, path) in futures where present.insert(name).inserted {
-            // If the partition has a log that was renamed for deletion, the broker itself removed the current log in
-            // order to replace it with the future log. Otherwise the current log was lost, so the future log may be
-            // incomplete.
+            // The partition has no current log. When the broker replaces a current log with a future log, it first
+            // renames the current log for deletion. If no such renamed log exists, the current log was lost instead,
+            // and the future log may be incomplete.
             if !evidence.hasDeletedLog(forLogAt: path) {
                 try markAsIncomplete(name, at: path)
             }
@@ -69,9 +69,11 @@ struct InterruptedSwaps {
         return kept
     }
 
-    /// Returns the paths in `deleted` whose logs can be removed from the disk now. While a log directory is offline, a
-    /// deleted log is kept if its partition has no current log. A move may have replaced that deleted log with a log
-    /// that is now on the failed disk.
+    /// Returns the paths in `deleted` whose logs can be removed from the disk now.
+    ///
+    /// While any log directory is offline, a deleted log is kept if the broker has found no current log for its
+    /// partition. The replica may have been moved to the offline directory, and the deleted log may then be the only
+    /// readable copy on this broker.
     func removable(_ deleted: [String], _ contents: Contents) -> [String] {
         SwapEvidence(in: contents.values)
             .removable(deleted, areAllDirectoriesReadable: areAllDirectoriesOnline)
@@ -86,8 +88,8 @@ struct InterruptedSwaps {
                 newID: LogIdentity(UUID.random { node.world.entropy.next() }),
                 on: node.world.fileSystem, now: now)
             defer { future.closeWithoutSync() }
-            // A future log that was never synced has no topic ID. Such a log need not be marked as incomplete, because
-            // the startup later turns it into a stray log.
+            // A future log that was never synced has no topic ID. Skip such a log, because a later step of the startup
+            // treats it as a stray log and does not use it.
             guard future.topicID != nil else { return }
             try future.markIncomplete()
         } catch .file(let error) {

@@ -49,7 +49,8 @@ final class StartupJournalReplay: Sendable {
         }
     }
 
-    /// Writes the journal's entries to their segments. On a full disk, the replay uses the space of the disk reserve.
+    /// Writes the journal's entries to their segments. If the disk is full, this method frees space by shrinking the
+    /// file that reserves disk space for essential writes (`DiskReserve`).
     private func restoreSegments(in directory: LogDirectoryHandle) throws(LogError)
         -> JournalRecovery
     {
@@ -64,8 +65,9 @@ final class StartupJournalReplay: Sendable {
             do throws(LogError) {
                 return try attempt()
             } catch {
-                // The replay writes the batches that the previous process still held in memory. On a full disk, it
-                // therefore first uses the disk space that is reserved for such batches.
+                // If the disk is full, release the space that is reserved for batches that are buffered in memory, and
+                // try again. The replay may use this space, because it writes the batches that the previous process had
+                // buffered.
                 guard error.isNoSpace,
                     try onDisk({ () throws(FileError) in try reserve.tails.releaseDiskSpace() })
                 else { throw error }

@@ -35,7 +35,8 @@ package final class StartupLogLoader: Sendable {
         var duplicateLogs: Set<TopicPartition> = []
         /// The logs of each directory that have the `-delete` suffix and are not retained for an undeletion.
         var discarded: [DirectoryID: [String]] = [:]
-        /// The number of log directories that have not finished the current step of the startup's log loading.
+        /// The number of log directories that are still in the current phase of log loading. The next phase starts when
+        /// this number reaches 0.
         var pendingDirectoryCount: Int
         var errorMessage: String?
         /// True if synced data is missing from a log.
@@ -145,9 +146,9 @@ package final class StartupLogLoader: Sendable {
             return
         }
         let file = RegistrationFile(in: open.handle.path, on: node.world.fileSystem)
-        // Despite the clean shutdown marker, the shutdown counts as clean only if the registration file holds no broker
-        // epoch, because a controlled shutdown removes the epoch from that file. If the file has an epoch, a copy of a
-        // running broker's directory may have been restored over this directory.
+        // The clean shutdown marker alone does not prove a clean shutdown. A controlled shutdown also removes the
+        // broker epoch from the registration file. If that file still has an epoch, someone may have overwritten this
+        // directory with a copy that was taken from a running broker.
         if file.read() == nil { state.withLock { _ = $0.cleanDirectories.insert(open.handle.id) } }
         do throws(FileError) {
             try file.replace(
@@ -190,9 +191,11 @@ package final class StartupLogLoader: Sendable {
         }
     }
 
-    /// Records that the log lacks a range of offsets. The range begins at `start`, and ends at the highest of three
-    /// values: the checkpointed recovery point, the checkpointed high watermark and `synced`. The missing offsets are
-    /// reported as lost if the replica becomes the leader (docs/design/storage.md).
+    /// Records that the log lacks the offsets from `start` to its expected end. The missing offsets are reported as
+    /// lost if the replica becomes the leader (docs/design/storage.md). The expected end is the maximum of the
+    /// checkpointed recovery point, the checkpointed high watermark and `synced`.
+    ///
+    /// - Parameter synced: The highest end offset that the log is known to have had before it lost records, if any.
     private func recordMissingOffsets(
         of name: TopicPartition, from start: Offset, upTo synced: Offset? = nil,
         _ contents: LogDirectory.Contents
@@ -332,8 +335,8 @@ package final class StartupLogLoader: Sendable {
     ) {
         let handle = open.handle
         let (report, loss) = (opened.recoveryReport, opened.health.loss)
-        // Do not record the offsets as missing if log recovery has moved committed records from the log into the
-        // set-aside store. Log recovery has already reported the loss of these records.
+        // If the log may have lost records at its end, record their offsets as missing. Skip this step if log recovery
+        // has itself moved committed records out of the log, because recovery has already reported that loss.
         if report.setAside.allSatisfy({ $0.impact != .committed }),
             loss != nil || opened.logEndOffset < contents.highWatermarks[name] ?? .zero
         {
@@ -355,10 +358,12 @@ package final class StartupLogLoader: Sendable {
                 isDuplicate: state.withLock { $0.duplicateLogs.contains(name) }))
     }
 
-    /// Handles a log without a topic ID. A log that was never synced becomes a stray log, because it may belong to a
-    /// deleted topic, and a new topic with the same name must not use it. A log that was synced once had a topic ID,
-    /// and has only lost its `partition.metadata` file. Such a log stays in place, so that the topic with the log's
-    /// name can use it.
+    /// Handles a log without a topic ID.
+    ///
+    /// - If the log was never synced, it is renamed as a stray log. The log may belong to a deleted topic, so a new
+    ///   topic with the same name must not use it.
+    /// - If the log has been synced, it had a topic ID and has only lost its `partition.metadata` file. The log stays
+    ///   in place, so that the topic with the same name can use it.
     private func handleMissingTopicID(
         _ name: TopicPartition, _ opened: PartitionLog, _ contents: LogDirectory.Contents,
         _ open: LockedLogDirectory

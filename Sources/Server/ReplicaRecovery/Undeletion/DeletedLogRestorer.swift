@@ -18,8 +18,8 @@ package final class DeletedLogRestorer: DeletedLogListener {
     final class Restore {
         /// A restore moves through these steps in order, and may skip to `finished` from any of them.
         enum Step {
-            /// The restore waits until no shard uses the topic's name, and until the deleted topic's log has been moved
-            /// into the set-aside store, which retains such logs.
+            /// The restore waits for two conditions. No shard may still use the topic's name. The deleted topic's log
+            /// must also have arrived in the set-aside store, the area on disk that keeps removed logs.
             case waiting
             /// The directory's background thread recovers the log, or syncs its move out of the store.
             case working

@@ -29,8 +29,8 @@ package final class FutureReplica {
     package let log: PartitionLog
     private unowned let partition: Partition
     private let loop: any EventLoop
-    /// The rebuilder that fills the first part of the future log with the leader's batches, or nil if the future log
-    /// copies only the local log.
+    /// The rebuilder, which fetches the oldest batches of the future log from the leader. The value is nil if all
+    /// batches are copied from the local log.
     let rebuilder: ReplicaRebuilder?
     private var isStopped = false
     /// True while the future log waits for corrupt source data to be repaired.
@@ -281,8 +281,8 @@ package final class FutureReplica {
     private func sourceFailed(_ error: LogError) {
         if error.isCorruption { return waitForRepair(error) }
         partition.storageFailed(error)
-        // Retry the read of the current log later if its log directory is still online. The directory stays online if
-        // the error was a full disk or a lost segment.
+        // Retry reading the source log later, unless the error has taken its log directory offline. A full disk or a
+        // missing segment does not take the directory offline.
         guard !partition.directory.isOffline else { return }
         scheduleStep(after: Self.retryBackoff)
     }
@@ -290,8 +290,8 @@ package final class FutureReplica {
     /// Retries the copy later, after corrupt data was read from the source log. Corruption does not take a directory
     /// offline. The scrubber repairs the data from another replica.
     private func waitForRepair(_ error: LogError) {
-        // A rebuild does not wait for a repair. It fails now, and its next attempt fetches the corrupt records from the
-        // leader.
+        // If this copy is part of rebuilding the log from the leader, do not wait for the scrubber's repair. Fail the
+        // rebuild instead. The next rebuild attempt fetches the affected records from the leader.
         guard rebuilder == nil else {
             return partition.reportFailure(of: rebuilder, in: directory, error)
         }

@@ -6,15 +6,16 @@ internal import Ports
 internal import ServerCore
 internal import Telemetry
 
-/// The group commit of one event loop, which combines the syncs of the loop's partitions. In this class, a *commit*
-/// makes a partition's new appends durable on this broker.
+/// Combines the disk syncs of the partitions on one event loop (group commit). In this class, a *commit* makes a
+/// partition's new appends durable on this broker.
 ///
-/// In each loop iteration and for each log directory, this class writes the small commits to the directory's journal.
-/// It sends the remaining commits to the directory's flusher thread in one sync request. A partition has at most one
-/// commit in flight, and its next commit covers everything that was appended in the meantime.
+/// In each loop iteration, this class collects the commits for each log directory. It writes commits with little data
+/// to the directory's write-ahead journal. It sends all other commits to the directory's flusher thread in one sync
+/// request.
 ///
-/// This class never makes a partition wait for the sync of another partition (docs/design/storage.md). The flusher
-/// thread holds at most one commit per partition.
+/// A partition has at most one commit in flight, which limits the flusher thread's queue. The partition's next commit
+/// covers everything that was appended in the meantime. This class never makes a partition wait for the sync of another
+/// partition (docs/design/storage.md).
 final class GroupCommit {
     /// The sync state of a partition.
     enum SyncState {
@@ -44,7 +45,8 @@ final class GroupCommit {
         }
     }
 
-    /// The delay before a partition retries its sync after the disk had no space for its in-memory batches.
+    /// The delay before a partition retries a sync that has failed because the disk was too full to write the record
+    /// batches that the partition buffers in memory.
     private static let retryBackoff = Duration.seconds(1)
 
     private var queues: [DirectoryID: DirectoryQueue] = [:]
@@ -221,8 +223,9 @@ final class GroupCommit {
 extension Partition: FlushableReplica {
     package func flushWriteFailed(_ error: LogError, in directory: LogDirectoryHandle) {
         guard error.isNoSpace else { return replicaManager.failDirectory(directory, error, name) }
-        // Mark the directory as full, but do not release any part of the disk reserve. The failed write has already
-        // used the separate disk space that is reserved for in-memory batches, and may use no other reserved space.
+        // Mark the directory as full, but do not release the disk space that the broker reserves for a full disk.
+        // In-memory batches have a separate reserve. The failed write has already used that reserve, and may use no
+        // other.
         guard directory.markFull() else { return }
         context.node.log.error(
             "diskFull", ["directory": directory.path, "partition": name, "cause": error])
@@ -240,8 +243,8 @@ extension Partition: FlushableReplica {
     }
 
     package func manifestSynced(_ sync: ManifestSync) {
-        // The sync of the manifest file may make a new log start offset durable. Call `logStartBecameDurable` here,
-        // because the partition's own next sync would find nothing to do and would not call that method.
+        // Syncing the manifest file may make a new log start offset durable. Report that offset here. The next flush of
+        // the partition would not report it, because that flush would have nothing left to sync.
         let logStart = log.durableLogStartOffset
         sync.completed()
         if log.durableLogStartOffset > logStart { logStartBecameDurable() }

@@ -41,8 +41,8 @@ extension LogMaintenance {
             for kind in [OffsetCheckpoint.Kind.recoveryPoint, .logStart, .cleaner] {
                 offsets[kind] = self.offsets(kind)
             }
-            // Add a recovery point for each future log, because after a clean shutdown a future log is kept only if the
-            // recovery point checkpoint lists it. The recovery point is zero, so it declares no record durable.
+            // List each future log in the recovery point checkpoint. Otherwise the next startup would not keep the
+            // future log after a clean shutdown. Use the offset zero, so that no record counts as durable.
             for (directory, name) in moves {
                 offsets[.recoveryPoint, default: [:]][directory, default: [:]][name] = .zero
             }

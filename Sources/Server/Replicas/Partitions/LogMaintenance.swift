@@ -105,8 +105,8 @@ package final class LogMaintenance: LogMaintainer {
         }
     }
 
-    /// Looks for deleted active segments on the directory's background thread. Appends to a deleted file succeed, but a
-    /// restart would lose their records.
+    /// Checks whether the file of any active segment in `directory` has been deleted. Appends to a deleted file
+    /// succeed, but a restart would lose their records. The check runs on the directory's background thread.
     private func checkActiveSegments(in directory: LogDirectoryHandle) {
         guard !context.isClosed, checkingSegments.insert(directory.id).inserted else { return }
         let files = replicaManager.partitions.values.compactMap {
@@ -123,8 +123,9 @@ package final class LogMaintenance: LogMaintainer {
         }
     }
 
-    /// Checks again, on the event loop, the logs whose active segment file the background check did not find. A log may
-    /// have been truncated, moved or deleted in the meantime.
+    /// Checks on the event loop whether the active segment files of the partitions in `keys` are really missing. A
+    /// background thread did not find these files, but a log may just have been truncated, moved or deleted during that
+    /// thread's check.
     private func confirmDeletedSegments(of keys: Set<PartitionKey>, in directory: DirectoryID) {
         checkingSegments.remove(directory)
         guard !keys.isEmpty, !context.isClosed else { return }

@@ -42,8 +42,8 @@ extension Partition {
         guard part.isFromCoordinator || replicaManager.descriptors.mayOpenFiles() else {
             return .rejected(.failure(.kafkaStorageError, "The broker has too many open files."))
         }
-        // While appends are blocked, a producer's batch waits in a queue, and reaches this point only after its request
-        // has timed out. Return a retriable error.
+        // While appends are blocked, a producer's batch normally waits in a queue. If the batch gets here anyway, its
+        // request has timed out in that queue, so return a retriable error.
         guard !areAppendsBlocked else { return .rejected(.failure(.notLeaderOrFollower)) }
         if acknowledgement == .all, leader?.hasEnoughInSync == false, let leader {
             return .rejected(
@@ -158,10 +158,12 @@ extension Partition {
 
     /// Appends a validated batch.
     ///
-    /// A new producer is admitted only if the memory limit for producer state allows it. To avoid a second lookup in
-    /// the producer table for known producers, this method checks whether the producer is new only if the batch's
-    /// sequence number is 0. If a new producer starts with another sequence number, the log rejects the batch. This
-    /// method then checks the memory limit, and retries the append with `isProducerAdmitted` set to true.
+    /// A batch from a new producer is accepted only if the memory limit for producer state allows another producer.
+    /// Checking whether a producer is new costs an extra lookup, so this method checks in advance only if the batch's
+    /// sequence number is 0.
+    ///
+    /// If a new producer starts with another sequence number, the log rejects the batch. This method then checks the
+    /// memory limit, and retries the append with `isProducerAdmitted` set to true.
     private func append(
         _ batch: RecordBatchView, of part: PartitionProduceRequest, epoch: LeaderEpoch,
         isProducerAdmitted: Bool = false
@@ -200,9 +202,9 @@ extension Partition {
                 return .appended(outcome, requiredOffset: earlier.lastOffset.next)
             }
         } catch {
-            // Retry the append if the log has rejected an unknown producer's first batch for its sequence number. Such
-            // a producer may start at any sequence number, because its state may have expired (KIP-360). Do not retry
-            // with transaction version 2, in which every transaction has its own epoch and starts at sequence 0
+            // Retry the append if the batch comes from an unknown producer and was rejected as out of sequence. An
+            // unknown producer may start at any sequence number, because its state may have expired (KIP-360). Do not
+            // retry with transaction version 2, in which every transaction has its own epoch and starts at sequence 0
             // (KIP-890).
             guard case .producer(.outOfOrderSequence) = error, !isProducerAdmitted,
                 part.verification?.addsPartition != true, isFromNewProducer(batch),
@@ -236,8 +238,8 @@ extension Partition {
         )
     }
 
-    /// Returns true if the brokers that have less memory than this broker can store the state of another producer ID.
-    /// These brokers must hold that state as followers (docs/design/requests.md).
+    /// Returns true if the followers have enough memory for the state of one more producer ID. Followers store the same
+    /// producer state as the leader, but they may run on brokers that have less memory (docs/design/requests.md).
     private func followersAdmitNewProducer() -> Bool {
         let partitions = replicaManager.partitions
         return replicaManager.followerMemory.admitProducer(at: context.loop.now) {

@@ -55,8 +55,8 @@ extension Partition {
         replicaManager.corruptionListener?.watchCorruptRanges(of: key)
     }
 
-    /// Marks all corrupt ranges as unrepaired, if a rebuild from the leader was expected to repair them and that
-    /// rebuild has failed or was stopped.
+    /// Marks all corrupt ranges as unrepaired after a rebuild of the log from the leader has failed or was stopped.
+    /// Does nothing unless the log scrubber had decided to repair these ranges with a rebuild.
     func markUnrepairedByRebuild() {
         guard log.isRepairedByRebuild else { return }
         for index in corruptRanges.indices { corruptRanges[index].isUnrepaired = true }
@@ -93,8 +93,9 @@ extension Partition {
         else {
             return nil
         }
-        // Consumers of a compacted topic may read past offset gaps that no other replica has confirmed yet. Gaps are
-        // normal in such a topic, and the topic must stay readable while the other replicas are down.
+        // After a recovery, an offset gap may indicate lost records until a comparison with other replicas rules that
+        // out. Consumers of a compacted topic may still read past such a gap. Gaps are normal in a compacted topic, and
+        // the topic must stay readable while the other replicas are down.
         return log.health.firstUnreadableRange(
             from: offset, isReadCommitted: isReadCommitted,
             stopsAtGaps: isConsumer && settings.cleaning == nil)

@@ -156,8 +156,9 @@ extension Partition {
         context.image.broker(broker)?.isFenced == false
     }
 
-    /// Completes the DeleteRecords requests whose offset the low watermark has reached. Called when a follower fetches,
-    /// a broker or the ISR changes, or tiered storage has recorded the log start offset.
+    /// Completes each DeleteRecords request for which the low watermark has reached the requested offset. This method
+    /// is called after a follower's fetch, and after a change of the ISR or of a broker's registration. It is also
+    /// called when the log start offset has been synced to disk or recorded in tiered storage.
     package func finishDeletions() {
         guard !deletionWaiters.isEmpty, recordLogStartRemotely() else { return }
         let low = lowWatermark

@@ -55,7 +55,8 @@ extension Partition {
         }
     }
 
-    /// Returns true if a follower whose disk is full may join the ISR of this leader.
+    /// Returns true if this replica is the leader and allows a follower with a full disk to join the ISR. `offset` is
+    /// the offset that the follower has reached.
     func admitsFullFollower(at offset: Offset) -> Bool {
         leader?.admitsFullFollower(at: offset, receivesWrites: isWritableOnFullDisk) == true
     }

@@ -31,10 +31,11 @@ extension Partition {
             replicaManager.followerListener?.followerOffsetsChanged(self)
             return
         }
-        // After a quorum recovery, deletions are suspended until an operator confirms the recovery. If this broker was
-        // down at that confirmation, the leader has already resumed retention. The local records below the leader's log
-        // start offset can then no longer be compared with the leader's log. This broker therefore also removes these
-        // records, and keeps a copy of them in the set-aside store (docs/design/quorum.md).
+        // Handle a broker that was down when the operator confirmed a quorum recovery (docs/design/quorum.md).
+        // Retention is suspended until that confirmation, so the leader may have deleted old records since then. If the
+        // truncation would keep only records below the leader's log start offset, the broker cannot compare these
+        // records with the leader's log. The broker therefore removes all of its local records, and keeps a copy for
+        // the operator.
         let isUnexamined = context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
         let keepsPrefix = !isUnexamined || point > leaderStart
         let target = truncationTarget(removingFrom: keepsPrefix ? point : log.logStartOffset)

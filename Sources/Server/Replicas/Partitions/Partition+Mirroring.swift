@@ -31,12 +31,12 @@ extension Partition {
     /// epochs. The local leader does not add its own epoch to such a log.
     var keepsSourceEpochs: Bool { mirror.map { !$0.topic.phase.isDetached } ?? false }
 
-    /// Returns true if a mirrored log must remove its latest leader epoch from the leader epoch cache when that epoch
-    /// has no records. With that epoch in the cache, the log would reject the source cluster's batches, which have
-    /// lower epochs.
+    /// Returns true if this replica must remove its latest leader epoch from the leader epoch cache when that epoch has
+    /// no records. A mirrored log needs this removal, because it would otherwise reject the source cluster's batches,
+    /// which have lower epochs.
     ///
-    /// A follower whose records have all been deleted keeps the epoch, because that epoch is then the only evidence
-    /// that the follower has missed a failback.
+    /// The exception is a follower whose records have all been deleted. Such a follower may have missed a failback,
+    /// which makes a former source topic a mirror. With no records left, only the cached epoch can reveal that case.
     func mustDropEmptyEpoch(asLeader isLeader: Bool) -> Bool {
         let isPurged = log.logStartOffset > .zero && log.logStartOffset == log.logEndOffset
         return keepsSourceEpochs && (isLeader || !isPurged)
@@ -96,9 +96,9 @@ extension Partition {
         }
         // The request writes a transaction marker. This cluster's transactions have no records in a mirrored log, so
         // the marker is normally acknowledged and dropped. Two cases return a retriable error instead:
-        // - A failover is in progress. Another replica may already accept records, which would need the marker.
+        // - A failover is in progress. Another replica may already have accepted records of the marker's transaction.
         // - A failback has not yet removed the records that were produced in this cluster. If the failback is
-        //   cancelled, these records stay and need the marker.
+        //   cancelled, these records stay, and the marker must end their transaction.
         return topic.phase == .stopping || mirror.cut.keepsOwnRecords
             ? .rejected(.failure(.notLeaderOrFollower))
             : .appended(ProducePartitionResult(), requiredOffset: .zero)
@@ -137,21 +137,20 @@ extension Partition {
 
     /// Returns the offset to which the log must be truncated in order to remove the records from `offset` on.
     ///
-    /// Normally the result is `offset`, but at least the log start offset. A failback of a mirrored topic must also
-    /// undo the effects of the divergent records that it removes, so the result can differ in two cases:
+    /// Normally the result is `offset`, but at least the log start offset. A failback of a mirrored topic removes the
+    /// records that only this cluster has (divergent records). The failback needs a different result in two cases:
     ///
     /// - Compaction may have removed earlier records because divergent records have the same keys
     ///   (`mayLackSharedRecords`). In the mirror phase `logTruncation`, the whole log is then removed and copied again.
     /// - The log start offset may be above `offset`. The truncation then lowers the log start offset, because the
     ///   source cluster has different records at these offsets.
     ///
-    /// If a failover interrupts a failback, a newly elected replica also removes its whole log in the compaction case,
-    /// so that the failover is reported as incomplete. A failback counts as finished once the mirror has stored a new
-    /// truncation offset for future failovers. A later failover keeps the records below that offset.
+    /// The first case also applies to a newly elected leader if a failover has interrupted the failback. That leader
+    /// removes its whole log, so that the failover is reported as incomplete.
     func truncationTarget(removingFrom offset: Offset) -> Offset {
         guard let mirror else { return max(offset, log.logStartOffset) }
-        // A `stableOffset` of zero indicates an unfinished failback. A failback sets the value to zero, and the value
-        // stays zero until the mirror stores a new truncation offset for future failovers.
+        // `stableOffset` is the offset at which a future failover would truncate the log. A failback resets this offset
+        // to zero until the mirror stores a new value. Zero therefore means that the failback is unfinished.
         let isInterruptedFailback = follower == nil && mirror.cut.stableOffset == 0
         if mirror.topic.phase == .logTruncation || isInterruptedFailback,
             mayLackSharedRecords(below: offset)
@@ -165,28 +164,30 @@ extension Partition {
     /// the same key. If a cluster mirror truncates the log at `offset`, that key would then be missing.
     func mayLackSharedRecords(below offset: Offset) -> Bool {
         guard let mirror else { return false }
-        // Offset gaps indicate lost keys only if the truncation belongs to a failback. In any other truncation, a gap
-        // above `offset` was copied from the source cluster and affects no earlier record. A failback normally
-        // truncates in the phase `logTruncation`, but a replica that was down during that phase truncates later, when
-        // it returns.
+        // Only a failback (mirroring back into the former source cluster) treats an offset gap above `offset` as a sign
+        // that compaction has removed earlier records. In any other truncation, the gap was copied from the source
+        // cluster and affects no earlier record. A failback normally truncates in the phase `logTruncation`. A replica
+        // that was down during that phase truncates when it restarts.
         let mayBeFailback =
             mirror.topic.phase == .logTruncation || offset.rawValue <= mirror.cut.sharedEndOffset
         return log.cleanedUpTo > offset || mayBeFailback && mayHaveCopiedCompaction(beyond: offset)
     }
 
-    /// Returns true if this replica may have fetched its records from a replica that had already compacted its log
-    /// beyond `offset`. A Fetch response does not show how far the sender has compacted. Any offset gap in the fetched
-    /// records therefore counts as evidence of such a compaction, unless the log has only transaction markers from
-    /// `offset` on.
+    /// Returns true if this replica may have fetched its records from a log that was already compacted beyond `offset`.
+    ///
+    /// A Fetch response does not show how far the sender's log is compacted, so any offset gap in the fetched records
+    /// counts as evidence. If this log has only transaction markers from `offset` on, the gaps below `offset` are
+    /// ignored.
     private func mayHaveCopiedCompaction(beyond offset: Offset) -> Bool {
         log.isCompacted(from: offset)
             || settings.cleaning != nil && log.copiedGapEnd > log.logStartOffset
                 && !hasOnlyMarkers(from: offset)
     }
 
-    /// Returns the data loss classification for removing the committed batches from `offset` on. The removal loses no
-    /// data if a cluster mirror removes only transaction markers. This is the case in a planned failover (`--switch`),
-    /// which removes only the markers of transactions that have no records.
+    /// Returns whether removing the committed batches from `offset` on counts as data loss.
+    ///
+    /// The removal does not count as data loss if a cluster mirror removes only transaction markers. For example, a
+    /// planned failover (`--switch`) removes only the markers of empty transactions.
     func impactOfRemovingCommitted(from offset: Offset) -> SetAsideImpact {
         (isMirrored || precedesFailover) && hasOnlyMarkers(from: offset) ? .noLoss : .committed
     }
@@ -241,9 +242,9 @@ extension Partition {
             var end = Offset(mirror.cut.endOffset)
             if mirror.topic.phase == .stopping { end = try endOfLastBatch(below: end) }
             guard end < log.logEndOffset else {
-                // No record has to be removed, but `hasRecordsBeyondCut` would still request a truncation. Add the
-                // current leader epoch to the log, which shows that the log has passed the failover (`precedesFailover`
-                // becomes false).
+                // No record has to be removed, but `hasRecordsBeyondCut` would still request a truncation. It does so
+                // while the log's latest leader epoch is older than the failover. Add the current leader epoch to the
+                // log, so that `hasRecordsBeyondCut` becomes false.
                 try log.beginEpoch(assigned.leaderEpoch)
                 return becomeLeader(assigned, isFromResponse: false)
             }

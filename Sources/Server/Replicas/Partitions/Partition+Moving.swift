@@ -36,8 +36,9 @@ extension Partition {
         if target !== directory { copy(into: target, resuming: copied, for: nil) }
     }
 
-    /// The log directory in which a rebuild writes its future log. If a move between log directories is in progress,
-    /// this is the move's target, so the rebuild also completes the move.
+    /// The log directory for the future log that replaces the current log when this replica is rebuilt from the leader.
+    /// If the replica is being moved to another log directory, this is the move's target directory, so that the rebuild
+    /// also completes the move.
     var rebuildDirectory: LogDirectoryHandle { future?.directory ?? directory }
 
     /// Creates the future log for a rebuild. The first part of that log is fetched from the leader, and the rest is
@@ -51,8 +52,8 @@ extension Partition {
         copy(into: target, for: rebuilder)
     }
 
-    /// Discards the future log of a rebuild. If the rebuild had taken over a move between log directories, that move
-    /// starts again.
+    /// Discards the future log that was being copied from the leader to rebuild this replica. If the replica was also
+    /// being moved to another log directory, this method restarts the move.
     func abandonCopyFromLeader() {
         guard lifecycle.source == .leader, let target = future?.directory else { return }
         discardReplacement()
@@ -159,8 +160,9 @@ extension Partition {
     /// Closes the future log of a move for a clean shutdown, so that the next process can resume the move. Returns the
     /// directory of that log, or nil if the replica has no move that may be resumed. Blocks on disk I/O.
     func suspendMove() -> LogDirectoryHandle? {
-        // Do not keep the future log if the metadata already assigns the replica to the future log's directory. If
-        // Apache Kafka started on these directories, it would make that incomplete future log the current log.
+        // Do not suspend the move if the metadata already assigns the replica to the move's destination directory. The
+        // incomplete future log would stay on disk. If Apache Kafka then started on these directories, Kafka would make
+        // that incomplete log the current log.
         guard lifecycle.source == .ownLog, let moved = future, !moved.directory.isOffline,
             context.image.partition(key)?.directory(on: context.nodeID) != moved.directory.id
         else { return nil }

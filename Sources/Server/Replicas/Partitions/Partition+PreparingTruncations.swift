@@ -6,14 +6,18 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Runs the two syncs that must precede a follower's truncation. The syncs run on the directory's flusher thread, which
-/// syncs the logs of many partitions together (decision 0509). The first sync makes the segment files durable for the
-/// batches that so far are durable only in the journal. The second sync durably records the truncation in the log's
-/// manifest file, which invalidates the log's journal entries.
+/// Prepares a follower's truncation by running two syncs on the log directory's flusher thread. That thread syncs the
+/// logs of many partitions together (decision 0509).
 ///
-/// During the syncs, the follower does not fetch. The follower keeps its records, so it can still become the leader. If
-/// the log changes between the syncs and the truncation, the truncation itself repeats a sync on the event loop. This
-/// preparation is therefore only an optimization.
+/// - The first sync makes the segment files durable. It is needed for the batches that so far are durable only in the
+///   journal.
+/// - The second sync records the truncation in the log's manifest file. This record invalidates the log's journal
+///   entries.
+///
+/// During the syncs, the follower does not fetch. The follower keeps its records, so it can still become the leader.
+///
+/// The preparation is only an optimization. If the log changes after the syncs, the truncation itself syncs again, on
+/// the event loop.
 extension Partition {
     private struct PendingTruncation {
         let offset: Offset

@@ -265,11 +265,12 @@ extension Partition {
     package func outgoingChunks(of slice: LogSlice) throws(LogError) -> [OutgoingChunk]? {
         guard !slice.isEmpty else { return [] }
         if slice.reachesTail {
-            // The slice includes batches that the log holds only in memory. The response would keep that memory
-            // allocated until the client has read the response. If responses already use much memory, write the batches
-            // to the segment file now and send them from that file. Skip this write on a full disk, where its failure
-            // would fail the fetch. The memory use then stays limited anyway, because the logs of a full directory add
-            // no batches to memory.
+            // The slice includes batches that exist only in memory. The response would keep that memory allocated until
+            // the client has read the response. If responses already use much memory, write the batches to the segment
+            // file now, and send them from that file.
+            //
+            // Skip this write on a full disk, because a failed write would fail the fetch. Skipping is safe, because
+            // logs buffer no new batches in memory while their disk is full.
             let budget = context.node.responseBudget
             if budget.used >= budget.copyLimit, !directory.isFull { try log.writeTail() }
             return slice.outgoingChunks(verifier(for: slice))

@@ -37,9 +37,10 @@ extension Partition {
         rebuilder?.leaderResponded(highWatermark: leaderHighWatermark)
     }
 
-    /// Returns the end offset of the last batch in `records` that follows or contains an offset gap, or nil if there is
-    /// no such batch. Below that offset, this follower may have missed a tombstone or a transaction marker that the
-    /// leader's compaction has removed.
+    /// Looks for offset gaps before and inside the fetched batches. At such a gap, this follower may have missed a
+    /// tombstone or a transaction marker that the leader's compaction has removed.
+    ///
+    /// - Returns: The end offset of the last batch with such a gap, or nil if there is no such batch.
     private func endOfMissedRecords(in records: SharedBytes, leaderHighWatermark: Offset)
         throws(LogError) -> Offset?
     {
@@ -62,8 +63,9 @@ extension Partition {
         } catch {
             throw .corruptBatch(error)
         }
-        // In a mirrored topic, ignore the gaps above the leader's high watermark. These gaps come from the source
-        // cluster's compaction, and all replicas have them.
+        // A mirrored topic also has offset gaps that it has copied from the source cluster's compacted log. All
+        // replicas have these gaps, so they do not mean that this follower has missed records. In a mirrored topic,
+        // therefore ignore the gaps above the leader's high watermark.
         return LogRebuild.endOfLastGap(
             in: batches, after: log.logEndOffset,
             below: isMirrored ? leaderHighWatermark : Offset(.max))
@@ -130,11 +132,12 @@ extension Partition {
         guard let isHighWatermarkCurrent = leader?.isHighWatermarkCurrent else {
             return .failure(.notLeaderOrFollower)
         }
-        // This leader refuses to serve a follower's rebuild in two cases:
+        // A follower must not rebuild its log from this leader in two cases:
         // - The leader's log has an offset gap that no other replica has confirmed as legitimate. The gap may be a lost
         //   segment whose records the follower still has.
-        // - The leader's high watermark is not current yet, and its log was compacted above that high watermark. The
-        //   follower could not determine which later records have replaced the records that compaction has removed.
+        // - The high watermark has not reached the start of this leader epoch yet, and the log was compacted above the
+        //   high watermark. Compaction removes a record if a later record has the same key. The follower could not
+        //   determine which later records have caused such removals.
         guard log.health.unconfirmedGaps.isEmpty,
             isHighWatermarkCurrent || !log.isCompacted(from: highWatermark)
         else { return .failure(.offsetNotAvailable) }

@@ -27,8 +27,10 @@ extension Partition {
 }
 
 extension ShardContext {
-    /// Returns and logs the decision of the `RemovalPolicy` about whether records of the log `name` may be removed.
-    /// Call this method directly only for a log that cannot be opened, and otherwise use `Partition.decideRemoval`.
+    /// Asks the `RemovalPolicy` whether the records at `offsets` may be removed from the partition `name`. Logs the
+    /// decision and returns it.
+    ///
+    /// Call this method directly only if the partition's log cannot be opened. Otherwise use `Partition.decideRemoval`.
     func decideRemoval(
         of offsets: Range<Offset>, in name: TopicPartition, _ reason: RemovalReason,
         following followed: PartitionLeadership? = nil, highWatermark: Offset = .zero

@@ -121,13 +121,13 @@ extension Partition {
         directory.background.run(task) { error in bound.post { $0(error) } }
     }
 
-    /// Returns the data loss classification for the records of `removal`, which is stored with them in the set-aside
-    /// store.
+    /// Returns whether the records that `removal` takes out of the log were committed, or only possibly committed. The
+    /// broker keeps a copy of the removed records, and stores this classification with the copy.
     private func impactOfKeeping(_ removal: Removal) -> SetAsideImpact {
         guard context.isDeletionHeld else { return removal.impact ?? .possiblyCommitted }
-        // While deletions are suspended after a quorum recovery, classify the removal one level more severely than
-        // `removal.impact`. That value assumes that the leader was elected from a current ISR. A recovered quorum may
-        // have an outdated ISR, so the leader may lack committed records.
+        // Deletions are suspended because the quorum was recovered. The recovered metadata may have an outdated ISR, so
+        // the leader may lack committed records, and `removal.impact` may be too optimistic. Treat records that seem
+        // safe to delete (a nil impact) as possibly committed, and all other records as committed.
         return removal.impact == nil ? .possiblyCommitted : .committed
     }
 
@@ -208,8 +208,8 @@ extension Partition {
         }
     }
 
-    /// Handles the records that were missing from the log at startup. If this replica becomes the leader without them,
-    /// they are reported as lost. A follower reports nothing, because it fetches the records again
+    /// Reports a data loss if this replica becomes the leader while it still lacks records that were missing from its
+    /// log at startup. A follower reports nothing, because it fetches the missing records from its leader
     /// (docs/design/storage.md).
     private func reportMissingRecords(isLeader: Bool) {
         // A partition in its first leader epoch belongs to a new topic with the same name.
@@ -219,9 +219,11 @@ extension Partition {
         reportLostRecords(.missingFiles, offsets: offsets) {}
     }
 
-    /// Clears the note in the log's manifest file that records may have been lost. Called when the replica becomes the
-    /// leader. If the cause was a lost journal, that note is the only evidence of the possible loss. In that case, this
-    /// method first stores a durable report of the loss, and clears the note afterwards.
+    /// Clears the flag in the log's manifest file that says that records may have been lost. Called when the replica
+    /// becomes the leader.
+    ///
+    /// If the flag was set because the log directory's journal file was lost, the flag is the only evidence of the
+    /// possible loss. In that case, this method stores a durable report of the loss before it clears the flag.
     func reportAndClearLoss() {
         guard log.loss?.isJournalLost == true else { return clearLoss() }
         let epoch = assigned.leaderEpoch
@@ -230,8 +232,9 @@ extension Partition {
         }
     }
 
-    /// Reports lost records by adding an entry to the set-aside store that describes the loss but contains no data.
-    /// Calls `stored` on this event loop once the entry is durable.
+    /// Stores a report of lost records in the log directory's `SetAsideStore`. That store normally keeps records that
+    /// were removed from a log, but this entry only describes the loss. Calls `stored` on this event loop once the
+    /// entry is durable.
     private func reportLostRecords(
         _ reason: SetAsideReason, offsets: Range<Offset>?, stored: @escaping () -> Void
     ) {

@@ -9,8 +9,10 @@ internal import Telemetry
 
 /// Replaces the current log with a complete future log.
 extension Partition {
-    /// Asks the `RemovalPolicy` whether the complete future log of `moved` may replace the current log. The result also
-    /// states whether the replaced log must be kept for an operator.
+    /// Asks the `RemovalPolicy` whether the future log may replace the current log. The result also states whether the
+    /// files of the replaced log must be kept for an operator.
+    ///
+    /// - Parameter moved: The future replica, whose log must be complete.
     func decideReplacement(by moved: FutureReplica) -> RemovalPolicy.Decision {
         let end = moved.log.logEndOffset
         let sender = moved.rebuilder == nil ? nil : followedLeadership
@@ -32,12 +34,13 @@ extension Partition {
             {
                 try Self.renameDurably(moved.log.directory, to: path, on: fileSystem)
             }
-            // Rename the current log to a name that contains the future log's unique ID. After a crash, that name
-            // proves that the future log is complete.
+            // Rename the current log to a name that contains the future log's unique ID. This rename happens only when
+            // the future log is complete. A startup after a crash therefore takes the new name as proof of
+            // completeness.
             return try log.renameForReplacement(moved.log.manifestHead.logID.uuid)
         } catch {
-            // Give the future log its previous name back only if the current log still has its own name. If the current
-            // log was already renamed, the future log must keep its new name so that the next startup finds it.
+            // Undo the rename of the future log, but only if the current log has not been renamed. If the current log
+            // has been renamed, the future log must stay at `completePath`, where the next startup looks for it.
             if !log.isOnDisk || fileSystem.exists(log.directory) {
                 renameFutureLog(from: completePath(of: moved), to: moved.log.directory)
             }
@@ -45,8 +48,8 @@ extension Partition {
         }
     }
 
-    /// Returns the path that the complete future log has while it replaces the current log. After a crash, the next
-    /// startup finds the future log at this path.
+    /// Returns the path at which the future log must be stored before it replaces the current log. If the broker
+    /// crashes during the replacement, the next startup looks for the future log at this path.
     private func completePath(of moved: FutureReplica) -> String {
         guard moved.directory === directory else { return moved.log.directory }
         return directory.path(ofFuture: name, moved.log.manifestHead.logID.uuid)
@@ -144,16 +147,16 @@ extension Partition {
         }
     }
 
-    /// The data loss classification of the old log that a rebuild replaces. It states whether the old log may contain
-    /// committed records that the new log lacks.
+    /// Indicates whether the old log, which a rebuild replaces, may contain committed records that the new log lacks.
     ///
-    /// An ordinary rebuild after a missed compaction loses no records. The set-aside store, which keeps the old logs,
-    /// deletes a log with this classification when the disk is low on space. Without that deletion, the many rebuilds
-    /// after an outage could fill the disk.
+    /// The value is `.noLoss` for an ordinary rebuild, which is needed only because the replica has missed a
+    /// compaction. The broker keeps replaced logs on disk, but deletes the `.noLoss` logs when disk space is low.
+    /// Otherwise, the many rebuilds after an outage could fill the disk.
     ///
-    /// Other rebuilds may lose records, because the leader's log may be incomplete. For example, a leader that runs
-    /// Apache Kafka does not detect its own lost segments. After an unclean election, a leader may have lost a key
-    /// entirely: compaction has removed the old value, and the leader lacks the later record with the same key.
+    /// The value is `.possiblyCommitted` for any other rebuild, because the leader's log may be incomplete. For
+    /// example, a leader that runs Apache Kafka does not detect its own lost segments. A leader may also have lost a
+    /// key entirely after an unclean election: compaction has removed the key's old record, and the leader lacks the
+    /// newer record.
     private var impactOfReplacedLog: SetAsideImpact {
         let isOrdinary =
             rebuildCause == .missedCompaction && !context.isDeletionHeld

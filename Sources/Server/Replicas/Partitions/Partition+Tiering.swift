@@ -51,8 +51,8 @@ extension Partition {
         case .records(let records):
             result.records = records.pieces.map { OutgoingChunk.bytes($0) }
             result.hasMore = records.end < result.readableEnd
-            // Treat the response as full. One read returns only a limited number of bytes from remote storage, so
-            // waiting for `fetch.min.bytes` would add no records.
+            // Mark the response as full, so that the broker sends it without waiting for `fetch.min.bytes`. Waiting
+            // would add no records, because one read from remote storage returns only a limited number of bytes.
             result.isResponseFull =
                 result.hasMore && (limit.bytes < target.maxBytes || !records.pieces.isEmpty)
             guard isReadCommitted else { break }
@@ -164,10 +164,9 @@ extension Partition {
         guard follower != nil || isWaitingToLead, !areAppendsBlocked, !lifecycle.isTruncating,
             offset > log.logEndOffset
         else { return }
-        // A follower discards its local log because the leader has the follower's next offsets only in remote storage.
-        // A newly elected leader also discards its local log, but has no proof that remote storage has the same
-        // records. That leader therefore keeps a copy of the records in the set-aside store
-        // (docs/design/tiered-storage.md).
+        // The restart discards the local log. A follower restarts because the next records that it needs exist only in
+        // remote storage. A newly elected leader has no proof that remote storage has the discarded records. It
+        // therefore sets these records aside on disk instead of deleting them (docs/design/tiered-storage.md).
         let removal = removalOfWholeLog(
             restartingAt: offset,
             impact: isWaitingToLead ? .possiblyCommitted : impact(ofRestartingAt: offset))

@@ -28,7 +28,7 @@ package final class Partition {
     package unowned let replicaManager: ReplicaManager
     package let context: ShardContext
     package var settings: TopicSettings
-    /// The state of the cluster mirror, if the topic is mirrored or has failed over.
+    /// The mirroring state of this partition, or nil unless the topic is or was mirrored from another cluster.
     package internal(set) var mirror: PartitionMirrorState?
     /// The partition's leader, epochs, replicas and ISR, as last applied to this replica.
     package private(set) var assigned: ReplicaAssignmentState
@@ -51,8 +51,9 @@ package final class Partition {
 
     var produceWaiters: [DelayedProduce] = []
     var deletionWaiters: [DelayedDeleteRecords] = []
-    /// A follower's higher log start offset that this leader is adopting. The leader advances its own log start offset
-    /// towards this value as its high watermark advances.
+    /// The offset to which this leader still has to advance its log start offset. The value is set after an unclean
+    /// election, if a follower has a higher log start offset than the leader. The leader advances its log start offset
+    /// in steps, because that offset must not exceed the high watermark.
     var pendingLogStart: Offset?
     var fetchWatches = PartitionWatchers()
     /// The end of the last batch that was appended with `acks=0` or `acks=1` while this replica has been the leader.
@@ -427,8 +428,8 @@ package final class Partition {
         fetchWatches.fireAll()
     }
 
-    /// Releases the future log and the rebuilder when a simulated process ends, in order to break their reference
-    /// cycles.
+    /// Breaks this partition's reference cycles with `future` and `rebuilder`. The simulator calls this method when it
+    /// ends a broker's process.
     package func processEnded() { (future, rebuilder) = (nil, nil) }
 
     /// Shuts the replica down because its topic was deleted or it was reassigned to another broker.

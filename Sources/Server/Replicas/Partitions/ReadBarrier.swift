@@ -69,9 +69,10 @@ extension Partition {
     /// The offset that the high watermark must reach before a consumer's read is served; nil if the read need not wait.
     var readBarrierOffset: Offset? {
         guard let leader else { return nil }
-        // Wait at least until the high watermark reaches the start of this leader's epoch, because the records of
-        // earlier epochs may have been acknowledged too. After a crash, the high watermark starts at its checkpointed
-        // value, and passes these records only after the leader has synced them.
+        // The read must also wait until the high watermark reaches the first offset of the current leader epoch,
+        // because producers may have received acknowledgements for the records of earlier epochs. After a crash, the
+        // high watermark restarts at its checkpointed value. It advances past these records only after the leader has
+        // synced them.
         let end = max(uncommittedAckEnd, leader.epochStart)
         return end > highWatermark && leader.commitsWithoutFollowers ? end : nil
     }

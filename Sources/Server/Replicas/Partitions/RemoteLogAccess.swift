@@ -69,9 +69,10 @@ package struct RemoteReadRequest: Sendable {
     package var minOneBatch = true
     /// True if the result must list the aborted transactions.
     package var isReadCommitted = false
-    /// True if the fetch has already waited for records, and false in the fetch's first attempt. Only a fetch that has
-    /// waited may evict other partitions' unread remote records from the cache, because in the first attempt the
-    /// fetch's other partitions may still return records.
+    /// False during the first attempt of a fetch, and true once the fetch has waited for records.
+    ///
+    /// Only a fetch that has waited may evict cached remote records that no consumer has read yet. The first attempt
+    /// does not evict these records, because the fetch may still get records from its other partitions.
     package var hasWaited = true
 
     package init(_ offsets: Range<Offset>, maxBytes: Int) {
@@ -117,7 +118,8 @@ package struct RemoteLogFailure: Error, Hashable, Sendable {
         case encryption
         /// Another cluster writes to the bucket.
         case foreignBucket
-        /// The broker cannot confirm that its cluster owns the bucket, because the cluster may be a clone of the owner.
+        /// The broker cannot confirm that its cluster owns the bucket. Its cluster could be a clone that runs on copies
+        /// of the owning cluster's disks.
         case unconfirmedOwner
         /// The topic `__remote_log_metadata` is unavailable or lacks a segment.
         case metadata
@@ -165,7 +167,7 @@ package struct RemoteLogStatus: Hashable, Sendable {
     /// The size and the number of the sealed segments that are not uploaded yet.
     package var copyLagBytes: Int64 = 0
     package var copyLagSegments = 0
-    /// The time since the upload in progress completed its latest step, or nil if no upload is in progress.
+    /// The time since the running segment upload last made progress, or nil if no upload is running.
     package var copyStall: Duration?
     /// The latest failure of each kind of operation. The next success clears it.
     package var copyFailure: RemoteLogFailure?

@@ -42,9 +42,10 @@ package final class ReplicaLifecycleManager {
         failedToOpen.filter { replicaManager.partitions[$0] == nil }
     }
 
-    /// Removes the replicas that the metadata image does not assign to this broker. If the image does not contain a
-    /// replica's topic, the files are kept as a stray log, because the metadata may have lost that topic. The files are
-    /// not kept as a stray log if the broker has seen the topic's deletion in the metadata log.
+    /// Removes the replicas that the metadata image does not assign to this broker.
+    ///
+    /// A replica's topic may be missing from the image although this broker has seen no deletion of the topic in the
+    /// metadata log. The metadata may then have lost the topic, so the broker keeps the replica's files as a stray log.
     package func reconcile() {
         mustReconcile = false
         for partition in replicaManager.partitionsInOrder {
@@ -133,9 +134,9 @@ package final class ReplicaLifecycleManager {
         if moveMarkers.contains(where: { $0.key == key && storage.directory($0.target) == nil }) {
             return true
         }
-        // The retained log of an undeleted topic may be in an offline directory. Do not wait for that log if this
-        // replica is in the ISR or ELR or is the last known leader. The replica was then elected without a log when the
-        // topic was undeleted, which means that the operator has accepted an empty partition.
+        // The old log of an undeleted topic may be in an offline directory. Do not wait for that log if this replica is
+        // in the ISR or ELR, or is the last known leader. Such a replica was elected without its log during the
+        // undeletion, so the operator has accepted an empty partition.
         guard storage.hasOffline, !state.reliesOnData(of: context.nodeID) else { return false }
         return context.image.deletedTopic(key.topicID)?.partitions(on: context.nodeID)
             .contains(key.partition) == true
@@ -313,8 +314,9 @@ package final class ReplicaLifecycleManager {
             partition.directory.markCheckpointsStale(partition.name)
             context.controlPlane?.run { $0.requestCheckpoints() }
         }
-        // Keep the log as a stray log while deletions are suspended after a quorum recovery. The recovered metadata can
-        // show a topic as deleted although the topic was later undeleted and has received records.
+        // If the topic can be undeleted, retain its log with the other logs of deleted topics. The exception is a stray
+        // log while deletions are suspended after a quorum recovery: that log is kept as a stray log. The recovered
+        // metadata may be outdated, so the topic may in fact have been undeleted and have new records.
         if !(isStray && isHeld), replicaManager.deletedLogListener?.retain(partition) == true {
             return
         }
@@ -354,7 +356,7 @@ package final class ReplicaLifecycleManager {
         directory.markCheckpointsStale(name)
         context.controlPlane?.run { $0.requestCheckpoints() }
         let (path, fileSystem) = (directory.path(of: name), context.node.world.fileSystem)
-        // Use the whole offset range, because the offsets of an unreadable log are unknown.
+        // The offsets of an unreadable log are unknown, so assume that the removal affects every possible offset.
         let offsets = Offset.zero..<Offset(.max)
         if context.decideRemoval(of: offsets, in: name, isStray ? .stray : .unassigned) != .delete {
             keepStray(name, in: directory) { id throws(LogError) in

@@ -42,7 +42,7 @@ package protocol CorruptionListener: AnyObject {
     func endLeadershipTransfer(of key: PartitionKey)
 }
 
-/// Retains the logs of deleted topics, and supplies the logs of undeleted topics.
+/// Retains the logs of a deleted topic, and provides these logs again if a user restores (undeletes) the topic.
 package protocol DeletedLogListener: AnyObject {
     /// Called when a replica is removed. Returns true if the listener retains the replica's log so that the topic can
     /// be undeleted. The caller must then not delete the log.

@@ -4,8 +4,9 @@ internal import Ports
 package import Replication
 internal import ServerCore
 
-/// Handles a leader that is isolated from the cluster, which means that neither the controller renews its lease nor its
-/// followers fetch (`LeaderIsolationDetector`, docs/design/replication.md).
+/// The handling of a partition leader that is isolated from the cluster. A leader is isolated if the controller no
+/// longer renews the leader's lease, and the followers have also stopped fetching (`LeaderIsolationDetector`,
+/// docs/design/replication.md).
 extension ReplicaManager {
     /// Returns true if this broker leads the partition according to its own metadata, but has probably been replaced.
     package func isIsolatedLeader(of key: PartitionKey) -> Bool {

@@ -4,9 +4,10 @@ internal import Records
 internal import ServerCore
 
 extension ReplicaManager {
-    /// Returns the key under which `retriableErrors` tracks a batch's producer on this partition. If a rejection was
-    /// recorded by topic name while the broker did not know the topic, this method first moves that rejection to the
-    /// returned key.
+    /// Returns the key under which `retriableErrors` tracks the rejected batches of this producer and partition.
+    ///
+    /// The key contains the topic ID. If the broker rejected a batch before it knew the topic, `retriableErrors` has
+    /// stored that rejection under the topic name instead. This method also moves such an entry to the returned key.
     func rejectionKey(_ partition: PartitionKey, _ header: RecordBatchHeader)
         -> RetriableErrorTracker.Key
     {

@@ -117,8 +117,9 @@ extension ReplicaManager {
         context.node.slowReplicas.record { detector in
             detector.record(samples, isSynced: partition.settings.flushBeforeAck)
             guard let own = context.location(of: context.nodeID, in: state) else { return }
-            // The leader's own latency involves no network, so it reflects only the syncs of the leader's disk. If the
-            // leader's own replica turns out to be slow, the detector can therefore attribute the cause to that disk.
+            // Tell the detector which disk holds the leader's replica. The leader acknowledges its own appends without
+            // the network, so only slow disk syncs can delay these acknowledgements. If the leader's replica turns out
+            // to be slow, the detector can therefore name this disk as the cause.
             detector.slowSyncReported(at: own, path: partition.directory.path)
         }
     }

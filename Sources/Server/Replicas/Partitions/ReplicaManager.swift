@@ -31,7 +31,8 @@ package final class ReplicaManager {
         ((PartitionKey, Range<Offset>, RemovalReason, RemovalPolicy.Decision) -> Void)?
     var appendWorkBudget = AppendWorkBudget()
     var followerMemory = FollowerMemoryCheck()
-    /// The rejected batches of idempotent producers, which the leader uses to keep their retries in sequence order.
+    /// The tracker of the batches from idempotent producers that the leader has rejected with a retriable error. The
+    /// leader rejects the producer's following batches too, so that the producer retries all batches in sequence order.
     var retriableErrors = RetriableErrorTracker()
     /// The bytes of records that the current read may still copy into its response.
     var copyAllowance = ReplicaManager.copiedBytesMax

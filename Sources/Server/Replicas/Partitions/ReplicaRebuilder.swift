@@ -56,8 +56,8 @@ final class ReplicaRebuilder {
     /// Returns true if the replica fetcher may fetch this partition during the rebuild. After a result of false, the
     /// rebuilder notifies the fetcher when it may resume.
     func admitFetch() -> Bool {
-        // The follower may have to delay its regular fetches for the rebuild, but not for a rebuild that cannot start.
-        // Therefore try to start the rebuild before deciding whether the follower may fetch.
+        // Try to start the rebuild first, to find out whether anything prevents it. The follower delays its regular
+        // fetches only if the rebuild is possible.
         startAttemptIfDue()
         let assigned = partition.assigned
         let wanted = min(max(partition.settings.minInSync, 2), assigned.replicas.count)
@@ -76,9 +76,9 @@ final class ReplicaRebuilder {
         if logEnd < highWatermark { resumeFetching() }
     }
 
-    /// Extends the rebuild so that it fetches the leader's records up to `end`. Called when the follower is about to
-    /// append batches that have offset gaps below `end`. Abandons the current rebuild attempt if that attempt has
-    /// already finished fetching from the leader.
+    /// Makes the rebuild fetch all records below `end` from the leader. Called when offset gaps in newly fetched
+    /// batches show that this follower may have missed tombstones or transaction markers below `end`. If the current
+    /// rebuild attempt has already finished fetching from the leader, this method abandons the attempt.
     func missedRecords(below end: Offset) {
         if state.replacement?.extendLeaderSection(to: end) == false {
             partition.abandonCopyFromLeader()
@@ -117,8 +117,9 @@ final class ReplicaRebuilder {
             partition.lifecycle.mayStartRebuild(isLogDamaged: cause == .damage)
             && manager.rebuildAttempts < Self.concurrentAttemptsMax
             && manager.descriptors.mayOpenFiles()
-        // Only a limited number of rebuilds may run at a time. A long wait for a turn is reported as an obstacle to the
-        // rebuild, unless the follower has only missed a compaction. Such a follower may join the ISR while it waits.
+        // Only a limited number of rebuilds may run at a time. If this rebuild has waited too long to start, report the
+        // delay. Do not report it if the log only lacks tombstones or markers that the leader's compaction has removed,
+        // because such a follower may join the ISR while it waits.
         let delay = mayStart || cause == .missedCompaction ? nil : state.attemptQueued(now: now)
         state.setObstacle(findObstacle(isStarting: true) ?? delay)
         if let obstacle = state.obstacle {
@@ -171,8 +172,10 @@ final class ReplicaRebuilder {
 
     // MARK: Reading the leader section
 
-    /// Performs the next step of copying the leader's records into the future log, and then lets `future` continue with
-    /// its own next step. If no more records are needed from the leader, this method only returns false.
+    /// Performs the next step of copying the leader's records into the future log. When the step has finished, `future`
+    /// is resumed.
+    ///
+    /// - Returns: False if no more records are needed from the leader. In that case, `future` is not resumed.
     func continueLeaderSection(of future: FutureReplica) -> Bool {
         if let obstacle = findObstacle(isStarting: false) {
             fail(obstacle)

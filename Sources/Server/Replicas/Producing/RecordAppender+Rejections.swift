@@ -23,14 +23,14 @@ extension RecordAppender {
                 + "Retry in sequence order.")
     }
 
-    /// Records the rejection of batches whose topics are unknown. Every shard records these rejections, because the
-    /// shard that will own a partition depends on the topic's ID.
+    /// Records on every shard that `batches` were rejected because their topics are unknown. The shard that owns a
+    /// partition depends on the topic's ID, so it is not yet known which shard will need this information.
     package func recordRejections(of batches: [UnknownTopicBatch]) {
         for peer in peers {
             peer.runCoalesced { appender in
                 for rejected in batches {
-                    // The tracker returns the stored error for the producer's next batch, and only once the topic
-                    // exists. An error for an unknown topic would be wrong by then, so store NOT_LEADER_OR_FOLLOWER.
+                    // Store NOT_LEADER_OR_FOLLOWER instead of UNKNOWN_TOPIC_OR_PARTITION. The stored error is used to
+                    // reject the producer's next batch, which happens only if the topic exists by then.
                     _ = appender.replicaManager.retriableErrors.recordRejection(
                         of: rejected.batch, rejected.key, for: .notLeaderOrFollower, logEnd: .zero,
                         now: appender.context.loop.now)

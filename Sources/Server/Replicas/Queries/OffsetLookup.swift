@@ -178,9 +178,9 @@ package enum OffsetLookup {
             lookupResult.error = replicaManager.missingPartitionResult(of: key).error
             return lookupResult
         }
-        // Treat a ListOffsets request from another replica like a request that only the leader may serve. A follower
-        // serves the Fetch requests of a leader that is repairing its log, but must reject that leader's ListOffsets
-        // requests.
+        // Only the leader may answer a ListOffsets request from another replica, so pass nil as the reader of such a
+        // request. Fetch requests differ: a follower serves them to a leader that is repairing its log. The follower
+        // must still reject that leader's ListOffsets requests.
         let rejection = partition.validateEpochAndRole(
             currentLeaderEpoch: lookup.currentLeaderEpoch,
             to: lookup.reader.isFollower ? nil : lookup.reader)

@@ -43,9 +43,11 @@ extension ReplicaFetcher {
             confirmation: own.map { .init(latency: $0.latency, reference: $0.reference) })
     }
 
-    /// The report of the latency of healthy replicas that this broker adds to its Fetch requests, so that the receiving
-    /// broker can compare its own latency with that value. Nil unless the receiving broker is a slow follower of other
-    /// partitions, which this broker leads.
+    /// The report that tells the source broker of this fetcher how fast healthy replicas are, so that the source broker
+    /// can compare its own latency. The report is sent in Fetch requests.
+    ///
+    /// The value is nil unless this broker, as the leader of other partitions, has found the source broker to be a slow
+    /// follower.
     private var referenceLatencyReport: ReferenceLatencyReport? {
         let slow = context.node.slowReplicas.current.first { $0.location.broker == leader }
         return slow.map { ReferenceLatencyReport(latency: $0.reference) }

@@ -2,14 +2,17 @@ internal import Bytes
 internal import Model
 internal import Wire
 
-/// A tagged field of a partition in a Fetch request, which shows that the follower is rebuilding its log from the
-/// leader (decision 0350). Apache Kafka ignores the field.
+/// A tagged field of a partition in a Fetch request. The field shows that the follower is rebuilding its log by copying
+/// the leader's log up to the offset `end` (decision 0350). Apache Kafka ignores the field.
 ///
-/// The leader retains its tombstones and transaction markers until the fetch offset reaches `end`. The leader also
-/// returns uncommitted records below `end`, because the follower may have to replace damaged records that the leader
-/// cannot commit without that follower.
+/// The field has two effects on the leader:
+///
+/// - The leader retains its tombstones and transaction markers until the fetch offset reaches `end`.
+/// - The leader also returns uncommitted records below `end`. The follower's copies of these records may be damaged,
+///   and the leader may be unable to commit the records until the follower has replaced these copies.
 package struct LogCopyField: Sendable {
-    /// The tag of the field. The field's data is the follower's broker ID as an int32, followed by `end` as an int64.
+    /// The tag number of this tagged field in a Fetch request. The field contains the follower's broker ID (int32),
+    /// followed by the offset up to which the follower copies the leader's log (int64).
     static let tag: UInt32 = 0x4d56
     private static let size = 12
 

@@ -16,8 +16,8 @@ package struct OffloadedValidationQueue {
         /// The queued appends in order. Entries before `head` have been removed.
         var entries: [Entry?] = []
         var head = 0
-        /// True while the batch ahead of the queued entries is being validated, or waits for its log to accept appends
-        /// again.
+        /// True while the queued appends must wait for an earlier batch. That batch is either being validated, or is
+        /// waiting until the log accepts appends again.
         var isValidating = false
     }
 

@@ -17,7 +17,8 @@ package struct ReferenceLatencyReport {
 
     init(latency: Duration) { self.latency = latency }
 
-    /// Decodes the report, or returns nil if the request has no valid report.
+    /// Decodes the latency report from the tagged fields of a Fetch request. Returns nil if the fields contain no valid
+    /// report.
     package init?(in fields: [RawTaggedField]) {
         guard let data = fields.first(where: { $0.tag == Self.tag })?.data, data.count >= Self.size
         else { return nil }

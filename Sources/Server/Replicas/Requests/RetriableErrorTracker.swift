@@ -43,7 +43,8 @@ struct RetriableErrorTracker {
 
     private struct Rejection {
         let reason: ErrorCode
-        /// The end offset of the local log when the broker rejected a batch for `reason`.
+        /// The end offset of the local log at the time when the broker rejected the producer's batch with the error
+        /// code `reason`.
         let logEnd: Offset
         /// The producer's last rejected batch. This is either the batch that failed with `reason`, or a later batch
         /// that was already in flight.
@@ -53,9 +54,9 @@ struct RetriableErrorTracker {
 
     /// How long the tracker remembers a rejected batch. The value is librdkafka's request timeout.
     static let lifetime = Duration.seconds(60)
-    /// The maximum number of entries in each of the tracker's two tables. One table holds the newer entries and the
-    /// other table holds the older entries, so an entry is dropped only after at least this many other rejections. If a
-    /// producer's entry was dropped, the tracker behaves as if no batch of that producer had been rejected.
+    /// The maximum number of rejected batches that each of the tables `current` and `previous` remembers. Because there
+    /// are two tables, this limit evicts a batch only after at least this many other batches have been rejected. After
+    /// the eviction, the tracker behaves as if no batch of that producer had been rejected.
     static let limit = 10_000
 
     private var current: [Key: Rejection] = [:]
@@ -86,17 +87,18 @@ struct RetriableErrorTracker {
         return isSequenceGap ? earlier.reason : reason
     }
 
-    /// Returns true if the sequence numbers of `batch` directly follow a rejected batch that no leader has appended
-    /// since its rejection. The leader calls this method if the log has no state for the producer.
+    /// Returns true if the producer's previous batch, by sequence number, was rejected and is still missing from the
+    /// log. The leader calls this method if the log has no state for the producer of `batch`.
     ///
-    /// - Parameter epochStart: The offset at which this broker's leadership began. The result is false if the local log
-    ///   ended below that offset at the time of the rejection. In that case, another leader may have appended the
-    ///   rejected batch, and the log may lack the producer's state only because that state has expired.
+    /// - Parameter epochStart: The offset at which this broker's leadership began. If the log ended below this offset
+    ///   when the previous batch was rejected, another leader may have appended that batch since then. The producer's
+    ///   state may then simply have expired, so the result is false.
     func followsMissingBatch(_ batch: Batch, _ key: Key, epochStart: Offset, now: Instant) -> Bool {
         rejection(before: batch, key, now: now).map { $0.logEnd >= epochStart } ?? false
     }
 
-    /// Moves a rejection that was recorded under the topic's name to `key`, which has the topic's ID.
+    /// Moves the entry for a producer's rejected batch to `key`, which identifies the topic by its ID. The entry was
+    /// stored under the topic's name while the ID was unknown.
     mutating func resolveTopic(named name: Identifier, to key: Key) {
         var unresolved = key
         unresolved.topic = .nameHash(name.hashValue)
@@ -106,7 +108,8 @@ struct RetriableErrorTracker {
     /// Clears the producer's entry after one of its batches was appended, which shows that there is no sequence gap.
     mutating func recordAppend(_ key: Key) { remove(key) }
 
-    /// Empties the tracker if all entries have expired, so that appends no longer need a lookup.
+    /// Empties the tracker if all entries have expired. While the tracker is empty, an append does not have to look up
+    /// its producer in the tracker.
     mutating func removeAllIfExpired(now: Instant) {
         if let lastExpiry, lastExpiry <= now { self = RetriableErrorTracker() }
     }

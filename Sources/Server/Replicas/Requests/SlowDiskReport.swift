@@ -15,9 +15,9 @@ package struct SlowDiskReport: Equatable {
     private static let fixedSize = 24
     private static let pathBytesMax = 512
 
-    /// The latencies that confirm that the follower's disk is slow: the latency of that disk, and the latency of
-    /// healthy replicas for comparison. The follower's broker has measured both values in other partitions, which it
-    /// leads.
+    /// The measurements that confirm that the follower's disk is slow. `latency` is the latency of that disk, and
+    /// `reference` is the latency of healthy replicas. The follower's broker measures both values in the partitions for
+    /// which that broker is the leader.
     struct Confirmation: Equatable {
         let latency: Duration
         let reference: Duration

@@ -2,9 +2,11 @@ private import Synchronization
 
 /// The node-wide count of fetch sessions and their partitions (decision 0081). Thread-safe.
 ///
-/// Followers with a current broker epoch are counted separately, so followers and consumers cannot take each other's
-/// sessions. Each event loop reports its own usage. Loops that open sessions at the same time can exceed a limit by one
-/// request each.
+/// Followers and consumers are counted separately, so they cannot take each other's sessions. A client counts as a
+/// follower only if it sends a current broker epoch.
+///
+/// Each event loop reports its own usage. If several loops open sessions at the same time, each loop can exceed a limit
+/// by one request.
 package final class FetchSessionBudget: Sendable {
     /// The numbers of fetch sessions and cached partitions of either the followers or the consumers.
     struct Usage: Equatable, Sendable {

@@ -15,9 +15,12 @@ enum FetchSessionLimits {
     /// The maximum total number of partitions in the fetch sessions of a broker's consumers. The sessions of consumers
     /// and followers together may have twice this number.
     static let partitionsMax = 500_000
-    /// The number of fetch session slots for followers, per log directory of each registered broker. For each log
-    /// directory, a follower opens one session per event loop, and it has at most 8 event loops by default. The value
-    /// suffices for 32 event loops, even while the old sessions of a restarted follower still exist.
+    /// The number of fetch session slots that this broker provides to followers, for each log directory of each
+    /// registered broker.
+    ///
+    /// A follower opens one session per log directory and event loop. By default, a broker has at most 8 event loops.
+    /// 64 slots are enough for a follower with 32 event loops, even if it has restarted and its 32 old sessions still
+    /// exist.
     static let followerSlotsPerDirectory = 64
     /// The length of the longest valid topic name.
     static let nameBytesMax = 249

@@ -12,7 +12,8 @@ package final class FetchSessionManager: SessionWatchListener {
     var sessions: FetchSessionCache
     /// The session managers of all shards by shard index, including this one. Set before the loops serve requests.
     package var peers: [LoopBound<FetchSessionManager>] = []
-    /// The node-wide count of fetch sessions, which all shards share. Set together with `peers`.
+    /// The count of the fetch sessions on the whole node. All shards share this object. The property is set before the
+    /// event loops start to serve requests.
     package var budget: FetchSessionBudget
 
     package init(_ replicaManager: ReplicaManager) {

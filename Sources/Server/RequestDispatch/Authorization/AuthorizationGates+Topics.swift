@@ -135,7 +135,8 @@ extension RequestAuthorizer {
     func authorize(
         _ operation: AclOperation, topic name: Identifier, _ id: UUID, _ scope: RequestScope
     ) -> Bool {
-        // In a request version without topic IDs, an empty topic name is authorized like any other name.
+        // An empty name means that the topic is given by ID, but only in request versions that have topic IDs. In older
+        // versions, check the ACLs for the empty name as for any other topic name.
         guard name.isEmpty, scope.identifiesTopicsByID else {
             return authorize(operation, .topic, name)
         }

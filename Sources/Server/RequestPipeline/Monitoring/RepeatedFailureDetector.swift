@@ -24,12 +24,13 @@ package struct RepeatedFailureDetector {
 
     /// The count and the duration of a recurring failure that should be logged now.
     package struct Report: Equatable {
-        /// The number of requests that have failed since the failure began.
+        /// The total number of requests that have failed in this way, counted from the first occurrence.
         package let count: Int
         package let duration: Duration
     }
 
-    /// A failure has ended if it does not recur within this time, which exceeds the default request timeout of clients.
+    /// The maximum time between two failed requests that count as the same recurring failure. This time is longer than
+    /// the default request timeout of clients.
     package static let gapMax = Duration.seconds(40)
     package static let reportInterval = Duration.seconds(60)
     /// The minimum number of failed requests before a failure is reported.

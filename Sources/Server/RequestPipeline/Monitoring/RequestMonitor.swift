@@ -22,10 +22,10 @@ package final class RequestMonitor: Sendable {
         let receivedAt: Instant
     }
 
-    /// The time for which an error must recur before the monitor logs it.
+    /// How long an error must keep recurring before the monitor logs the error.
     static let errorDurationMin = Duration.seconds(10)
-    /// How long a consumer must be blocked at one offset, although the log has later records, before the monitor logs
-    /// it.
+    /// How long a consumer must be blocked before the monitor logs the problem. A consumer is blocked if it stays at
+    /// one offset although the log has later records.
     static let waitDurationMin = Duration.seconds(30)
 
     /// The APIs that producers and consumers depend on, in addition to those in `coordinatorAPIs`.
@@ -88,8 +88,8 @@ package final class RequestMonitor: Sendable {
         let request = request()
         if let entry = errors.entries.first(where: { Self.isCoordinatorFailure($0.code, of: api) })
         {
-            // Omit the group ID and the transactional ID, because not every user who reads the health report may
-            // describe them.
+            // Omit the group ID and the transactional ID from the health report. A user who reads the report may lack
+            // the Describe permission for these IDs.
             health.withRequestFailures {
                 $0.recordCoordinatorFailure(
                     cause: "\(api) fails with \(entry.code.name)", at: loop.clock)
@@ -126,9 +126,9 @@ package final class RequestMonitor: Sendable {
         var failure = Failure(.api, "\(api)", origin: origin, cause: entry.code.name + detail)
         failure.host = PeerAddress.host(of: request.peer)
         failure.affectsApplications = affectsApplications
-        // Record the listener, so that failed Metadata requests do not count as an outage while that listener serves
-        // other clients. The share of failed Metadata requests is misleading by itself: healthy clients rarely request
-        // metadata, so most of these requests can come from one failing client.
+        // For a failed Metadata request, also record the listener. Such failures do not count as an outage while the
+        // listener still serves other clients. The failure rate alone would be misleading: healthy clients rarely
+        // request metadata, so one failing client can send most of the Metadata requests.
         if api == .metadata { failure.listener = request.listener }
         return failure
     }
@@ -154,7 +154,8 @@ package final class RequestMonitor: Sendable {
             return record(
                 key, of: request, durationMin: Self.waitDurationMin, event: event, cause: cause)
         }
-        // The health report omits the user and the client ID, because describing quotas needs another permission.
+        // Omit the user and the client ID from the health report. A user who may read the health report does not
+        // necessarily have the permission to describe quotas.
         health.withRequestFailures {
             $0.recordThrottle(of: length, cause: "the client has exceeded \(quota)", at: loop.clock)
         }
@@ -184,7 +185,8 @@ package final class RequestMonitor: Sendable {
         fields.append("client", request.header.clientID ?? "")
         fields.append("peer", request.peer)
         if let cause = cause() { fields.append("cause", cause) }
-        // One fault often affects many partitions, so the log's rate limit is keyed only by the API and the error.
+        // The logger limits the rate of these warnings for each combination of API and error. The key of that limit
+        // omits the resource, because one fault often affects many partitions.
         log.write(.warn, event, peer: "\(key.api) \(key.error)", fields)
     }
 

@@ -27,7 +27,8 @@ public final class DiskReserve: Sendable {
         /// reserved space.
         case metadata
 
-        /// How many of the reserve's equal parts (steps) writes of this kind must leave for more important writes.
+        /// The amount of reserved disk space that this kind of write must leave for more important writes. The unit is
+        /// one step, which is the size of the reserve divided by `stepCount`.
         fileprivate var keptSteps: Int64 {
             switch self {
             case .coordinatorState: DiskReserve.stepCount / 2
@@ -40,17 +41,18 @@ public final class DiskReserve: Sendable {
     static let name = ".martlet_reserve"
     static let sizeMin: Int64 = 256 << 10
     static let sizeMax: Int64 = 64 << 20
-    /// On a small disk, the reserve is the size of the disk divided by this value, but at least `sizeMin`.
+    /// Determines how much space is reserved on a small disk: the size of the disk divided by this value, but at least
+    /// `sizeMin`.
     static let diskSizeDivisor: Int64 = 16
     static let stepCount: Int64 = 16
-    /// The limit on the batches that the logs hold only in memory: their total size may be at most the size of the disk
-    /// divided by this value.
+    /// The disk size divided by this value is the maximum total size of the batches that the logs may hold only in
+    /// memory.
     static let diskToTailsRatio: Int64 = 64
 
-    /// The size in bytes of the reserved disk space while no part of it has been released.
+    /// The full size of the disk reserve in bytes. Releasing reserved space does not change this value.
     public let size: Int64
-    /// The budget for the batches that the directory's logs hold in memory. The budget reserves disk space for these
-    /// batches in a separate file.
+    /// The limit on the total size of the batches that this directory's logs have not yet written from memory to their
+    /// segment files. A separate file reserves the disk space for these writes.
     public let tails: TailBudget
     private let path: String
     private let reservesInodes: Bool
@@ -128,7 +130,8 @@ public final class DiskReserve: Sendable {
             let file = try fileSystem.open(path, .create)
             defer { file.close() }
             try file.preallocate(upTo: size)
-            // Set the file length, from which the next startup determines how much space the reserve holds.
+            // Also set the file's length. The next startup reads that length to determine how much disk space this file
+            // reserves.
             try file.truncate(to: size)
             steps = Self.stepCount
         }
@@ -157,9 +160,9 @@ public final class DiskReserve: Sendable {
         }
     }
 
-    /// Releases a part of the reserved disk space before the logs are opened, because opening a log writes files.
-    /// Releases at most a quarter of the reserve, and stops earlier once the disk's free bytes and free inodes both
-    /// equal a quarter of the reserve. Blocks on disk I/O.
+    /// Releases up to a quarter of the reserved disk space before the logs are opened, because opening a log writes
+    /// files. Stops early if the disk has enough room: at least a quarter as many free bytes and free inodes as the
+    /// full reserve holds. Blocks on disk I/O.
     public func releaseForOpeningLogs() throws(FileError) {
         let (steps, directory) = (Self.stepCount / 4, PathName.parent(of: path))
         for _ in 0..<steps {

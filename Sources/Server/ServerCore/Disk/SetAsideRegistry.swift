@@ -24,8 +24,9 @@ public final class SetAsideRegistry: Sendable {
     /// The descriptions of each replica's corrupt records whose repair has failed.
     private let corrupt = Mutex<[PartitionKey: [String]]>([:])
     private let changes = Atomic<Int>(0)
-    /// For each online log directory, the number of scan requests (`changeCount`) that the last complete scan of the
-    /// directory's set-aside store has covered.
+    /// For each online log directory, the value of `changeCount` up to which scan requests have been served. A lower
+    /// value than the current `changeCount` means that the directory's store of removed (set-aside) records must be
+    /// scanned again.
     private let scannedChanges = Mutex<[String: Int]>([:])
     private let held = Mutex<Bool?>(nil)
 
@@ -44,10 +45,11 @@ public final class SetAsideRegistry: Sendable {
     }
 
     /// Returns true if a set-aside entry (a saved copy of records that were removed from a log) has expired and must be
-    /// deleted. No entry expires until the metadata shows that deletions on this broker are not suspended.
+    /// deleted. No entry expires while deletions on this broker are suspended, or before the broker has loaded its
+    /// metadata.
     ///
-    /// - Parameter isDiskLow: True if the disk is low on space. An entry then expires early if the removal of its
-    ///   records from the log has lost no data.
+    /// - Parameter isDiskLow: True if the disk is low on space. An entry then expires early if no data was lost when
+    ///   its records were removed from the log.
     public func isExpired(_ entry: SetAsideEntry, now: Timestamp, isDiskLow: Bool = false) -> Bool {
         guard isDeletionHeld == false else { return false }
         return entry.isExpired(after: retention, now: now) || isDiskLow && entry.impact == .noLoss
@@ -59,10 +61,11 @@ public final class SetAsideRegistry: Sendable {
     /// Requests a scan of the log directories, after an entry was completed or a log was renamed as a stray log.
     public func requestScan() { changes.add(1, ordering: .acquiringAndReleasing) }
 
-    /// Records that a scan of a log directory's set-aside store has completed.
+    /// Records that a scan of a log directory's set-aside store has completed. That store keeps records that were
+    /// removed from the logs.
     ///
-    /// - Parameter changeCount: The number of calls of `requestScan` that the scan has covered. Pass a negative value
-    ///   before the first scan, and nil for a directory that is no longer scanned.
+    /// - Parameter changeCount: The number of scan requests (calls of `requestScan`) that this scan has served. Pass a
+    ///   negative value before the first scan, and nil for a directory that is no longer scanned.
     public func recordScan(of directory: String, upTo changeCount: Int?) {
         scannedChanges.withLock { $0[directory] = changeCount }
     }
@@ -115,17 +118,19 @@ public final class SetAsideRegistry: Sendable {
             .sorted { $0.entry.id < $1.entry.id }
     }
 
-    /// A text summary for the health checks of the set-aside store, which keeps records that were removed from the logs
-    /// (docs/design/replication.md).
+    /// A text summary of the set-aside store, which keeps records that were removed from the logs
+    /// (docs/design/replication.md). The health checks read this summary.
     ///
-    /// The summary has one line for each data loss classification (`SetAsideImpact`) that has entries. A line has four
-    /// tab-separated fields: the classification, the number of entries, their size in bytes, and descriptions of the
-    /// oldest entries. The descriptions are separated by a comma and a space, and each description starts with its
+    /// The summary has one line for each kind of data loss (`SetAsideImpact`) that occurs in the store. A line has four
+    /// tab-separated fields: a label for the kind of loss, the number of entries, their size in bytes, and descriptions
+    /// of the oldest entries. The descriptions are separated by a comma and a space. Each description starts with its
     /// partition and a space.
     ///
-    /// Lines labelled `missing` and `corrupt` describe damaged records that have not been repaired. A line labelled
-    /// `unconfirmed` reports that deletions on this broker are suspended after a quorum recovery. The count in that
-    /// line is the number of log directories with a pending scan.
+    /// The summary can also have lines with these labels:
+    ///
+    /// - `missing` and `corrupt`: These lines describe damaged records that have not been repaired.
+    /// - `unconfirmed`: Deletions on this broker are suspended after a quorum recovery. The second field is the number
+    ///   of log directories whose set-aside store still has to be scanned.
     public var summary: String {
         // Count the pending scans before reading the entries. In the opposite order, a scan could finish between the
         // two reads, and the summary would show an incomplete list of entries together with no pending scan.

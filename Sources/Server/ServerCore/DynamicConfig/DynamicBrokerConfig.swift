@@ -18,7 +18,8 @@ public final class DynamicBrokerConfig: Sendable {
         /// The substituted text of each value in `configs` that has a variable.
         var resolved: [String: String] = [:]
         var listeners: ListenerSettings
-        /// The current values of the settings in `server.properties` whose secret files have changed.
+        /// The TLS and SASL settings whose values have changed since startup, with their new values. A value changes if
+        /// `server.properties` reads it from a separate secret file, and that file is updated.
         var renewedSecrets: [String: String] = [:]
     }
 
@@ -165,8 +166,8 @@ public final class DynamicBrokerConfig: Sendable {
         RenewalWatch(contentHash: state.withLock { $0.renewedSecrets.hashValue })
     }
 
-    /// Reads the secret files that `server.properties` refers to on a background thread, and calls `done` on any
-    /// thread.
+    /// Checks whether the secret files that are named in `server.properties` have changed. The files are read on a
+    /// background thread, and `done` may be called on any thread.
     ///
     /// - Parameter done: Receives two values. `watch` is the state to pass to the next call of this method.
     ///   `areRenewed` is true if the files have new contents that are valid and have stopped changing. These contents

@@ -1,9 +1,10 @@
 public import Metadata
 
-/// The feature with which a broker reports its memory limit in its registration (docs/design/requests.md).
+/// The encoding of a broker's memory limit as a supported feature in the broker's registration
+/// (docs/design/requests.md).
 ///
-/// The highest supported level is the limit of the broker process in MiB. The feature is never finalized, so Apache
-/// Kafka stores it and otherwise ignores it.
+/// The broker reports its limit in MiB as the maximum version of the feature. The cluster never finalizes this feature,
+/// so an Apache Kafka controller stores the value and otherwise ignores it.
 public enum MemoryLimitFeature {
     public static let name = "martlet.memory.limit"
 

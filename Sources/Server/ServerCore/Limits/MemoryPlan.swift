@@ -1,7 +1,8 @@
 /// The division of the broker process's memory limit into budgets (docs/design/requests.md).
 ///
-/// Each budget is a fixed fraction of the limit, but never more than its size on a node without a limit. The rest of
-/// the memory is for the metadata, the state of the partitions and groups, and the page cache.
+/// Each budget has a default size, which applies if the process has no memory limit. With a limit, the budget is a
+/// fixed fraction of that limit, capped at the default size. The rest of the memory is for the metadata, the state of
+/// the partitions and groups, and the page cache.
 public struct MemoryPlan: Sendable {
     /// The plan of a node without a memory limit.
     public static let unlimited = MemoryPlan(limit: nil)
@@ -49,7 +50,7 @@ public struct MemoryPlan: Sendable {
     /// The largest number of data loops. Each loop has its own buffers and caches.
     var dataLoopsMax: Int { max(share(48) >> 20, 2) }
 
-    /// Returns the number of data loops of a node (decision 0510).
+    /// Returns the number of event loops that serve the node's client connections and partitions (decision 0510).
     ///
     /// - Parameter configured: The value of `num.event.loops`, or nil if that setting is unset.
     public func dataLoopCount(configured: Int?, processorCount: Int) -> Int {

@@ -3,15 +3,15 @@ public import Wire
 
 /// The node-wide memory budget for responses that clients have not read yet. Safe to use from any thread.
 ///
-/// As the used memory grows, the node takes these steps (docs/design/requests.md):
-/// 1. Once usage reaches `copyLimit`, fetches send all records from the segment files instead of copying small record
-/// sets into memory.
-/// 2. Once usage reaches `limit`, a connection with unread responses starts no requests, and large responses to
-/// read-only requests wait. Small responses and fetch responses never wait, so producers, consumers and followers
-/// proceed.
-/// 3. While a response waits, or once usage reaches `evictionLimit`, the node closes the connections whose clients do
-/// not read their responses.
-/// 4. If a large response cannot wait and would exceed `hardLimit`, the node closes that response's connection.
+/// As the memory usage grows, the node takes these steps (docs/design/requests.md):
+/// 1. At `copyLimit`, fetches stop copying small record sets into memory, and send all records from the segment files.
+/// 2. At `limit`, the node starts no new request on a connection that has unread responses. It also delays large
+/// responses to read-only requests. It never delays small responses or fetch responses, so producers, consumers and
+/// followers can proceed.
+/// 3. At `evictionLimit`, or while any response is delayed, the node closes the connections whose clients do not read
+/// their responses.
+/// 4. If a large response cannot be delayed and would raise the usage above `hardLimit`, the node closes that
+/// response's connection.
 public final class ResponseBudget: Sendable {
     /// The default size in bytes of the response memory budget.
     static let defaultLimit = 128 << 20

@@ -25,7 +25,8 @@ package final class ListenerActivity {
         hasRequests = true
     }
 
-    /// Passes the counts to `tracker`, and resets them.
+    /// Reports the listener's numbers of established connections and completed requests to `tracker`. Then resets these
+    /// counters.
     func report(to tracker: inout SustainedFailureTracker, listener: String, at now: Instant) {
         if connections > 0 { tracker.recordConnections(connections, to: listener, at: now) }
         connections = 0

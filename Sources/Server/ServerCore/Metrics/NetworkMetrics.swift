@@ -32,7 +32,7 @@ public final class NetworkMetrics {
         return newMetrics
     }
 
-    /// Passes each listener's counts of connections and requests since the previous call to `tracker`.
+    /// Reports to `tracker` how many connections and requests each listener has had since the previous report.
     func reportActivity(to tracker: inout SustainedFailureTracker, at now: Instant) {
         for (name, metrics) in listeners {
             metrics.activity.report(to: &tracker, listener: name, at: now)

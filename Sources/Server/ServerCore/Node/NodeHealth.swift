@@ -40,7 +40,8 @@ public final class NodeHealth: Sendable {
         var hasServedClient = false
         var scrapedAt: Instant?
         var unreachablePeers: [UnreachablePeer.Listener: [UnreachablePeer]] = [:]
-        /// The time at which a data loop first found another loop blocked, and whether the blockage has been logged.
+        /// The time at which a blocked event loop was first detected, and whether that blockage has been logged. The
+        /// event loops that serve clients perform this detection.
         var blockage: (since: Instant, isLogged: Bool)?
     }
 
@@ -191,7 +192,7 @@ extension NodeHealth {
         set { state.withLock { $0.scrapedAt = newValue } }
     }
 
-    /// The nodes to which this node's probes keep failing.
+    /// The other nodes to which this node has repeatedly failed to connect.
     package var unreachablePeers: [UnreachablePeer] {
         state.withLock { state in
             UnreachablePeer.Listener.allCases.flatMap { state.unreachablePeers[$0] ?? [] }
@@ -253,8 +254,9 @@ extension NodeHealth {
         sustainedFailures.withLock { body(&$0) }
     }
 
-    /// Subscribes to the node's logged warnings and errors, and records those that describe a failure for the health
-    /// checks. The server log and the health checks therefore cannot disagree.
+    /// Subscribes to the warnings and errors that the node logs. If a logged event describes a failure, the
+    /// subscription passes that failure to the health checks. The server log and the health checks therefore cannot
+    /// disagree.
     func observeFailures(in logging: Logging, clockOf loop: any EventLoop) {
         logging.observeFailures { [weak self, weak loop] level, event, readFields in
             guard let self, let loop,

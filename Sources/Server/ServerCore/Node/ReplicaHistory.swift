@@ -22,8 +22,8 @@ public final class ReplicaHistory: Sendable {
     /// The maximum size of `deletedTopics`. Further topic deletions are not recorded. If the broker still has a log of
     /// such an unrecorded topic, it keeps that log as a stray log.
     private static let deletedTopicsMax = 100_000
-    /// The metadata offset of the latest quorum recovery, or nil if the quorum was never recovered. The history in
-    /// `topics` begins at this offset.
+    /// The metadata offset of the latest quorum recovery, or nil if the quorum was never recovered. `topics` contains
+    /// only the replica assignments since that recovery.
     private let recoveryOffset = Mutex<Offset?>(nil)
 
     private let followsCleanShutdown = Atomic(false)
@@ -37,8 +37,9 @@ public final class ReplicaHistory: Sendable {
     public func record(_ records: [MetadataRecord], image: MetadataImage, node: BrokerID) {
         let recovery = image.recoveryOffset
         if recoveryOffset.withLock({ exchange(&$0, with: recovery) }) != recovery {
-            // Discard the history after a quorum recovery. The recovered metadata may never have contained the earlier
-            // assignments, so a missing assignment does not mean that the replica was moved to another broker.
+            // Discard the history of replica assignments after a recovery of the metadata quorum. The recovered
+            // metadata may lack earlier assignments. A missing assignment then does not mean that the replica was moved
+            // to another broker.
             topics.withLock { $0 = [:] }
             deletedTopics.withLock { $0 = [] }
         }

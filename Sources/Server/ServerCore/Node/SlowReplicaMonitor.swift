@@ -45,7 +45,8 @@ public final class SlowReplicaMonitor: Sendable {
         state.withLock { event(&$0.detector) }
     }
 
-    /// Passes an event that can change which replicas are slow to the detector, and publishes the result.
+    /// Passes an event to the detector, and then publishes which replicas are slow. Use this method for events that can
+    /// change the set of slow replicas.
     public func update(_ event: (inout SlowReplicaDetector) -> Void) {
         guard threshold != nil else { return }
         state.withLock { state in

@@ -9,7 +9,8 @@ package final class TLSAcceptance: Sendable {
     /// The number of times that the listener has reloaded its TLS settings.
     package var generation: Int { state.withLock { $0.generation } }
 
-    /// True if a producer or a consumer has connected since the listener has last loaded its TLS settings.
+    /// True if a producer or a consumer has connected with the listener's current TLS settings. Reloading the settings
+    /// resets the value to false.
     package var isAccepted: Bool { state.withLock { $0.isAccepted } }
 
     /// Records that a producer or a consumer has connected to the listener. The connection is ignored if the listener

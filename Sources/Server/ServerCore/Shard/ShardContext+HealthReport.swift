@@ -10,8 +10,11 @@ extension ShardContext {
     /// The lowest age at which metadata counts as stale. A controller failover takes less time.
     private static let staleMetadataAgeMin = Duration.seconds(5)
 
-    /// Reports to the node's health checks that this event loop is responsive, together with the request counts of its
-    /// listeners. If another event loop is blocked, this method also logs an error, because the blocked loop cannot.
+    /// Tells the node's health checks that this event loop is responsive, and passes them the request counts of this
+    /// loop's listeners.
+    ///
+    /// If another event loop is blocked, this method also logs an error, because the blocked loop cannot log the error
+    /// itself.
     package func recordLiveness() {
         node.health.dataLoopRan(index, at: loop.now)
         node.health.withSustainedFailures { metrics.network.reportActivity(to: &$0, at: loop.now) }

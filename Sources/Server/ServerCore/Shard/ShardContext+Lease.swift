@@ -9,12 +9,12 @@ extension ShardContext {
     private static let leaseWaitMax = Duration.seconds(1)
     private static let leasePollInterval = Duration.milliseconds(20)
 
-    /// Calls `body` with true as soon as the broker's lease from the controller is valid. Calls `body` with false if
-    /// the wait times out or `isCancelled` returns true.
+    /// Calls `body` with true once the broker knows that its lease from the controller covers the moment of this call.
+    /// Calls `body` with false if the wait times out or `isCancelled` returns true.
     ///
-    /// The lease must be valid for the time of this call, and need not be valid when `body` runs. Suppose that the
-    /// broker sends a heartbeat after this call and the heartbeat succeeds. The broker was then still unfenced at the
-    /// time of the call, even if the response arrives late. Raft's ReadIndex uses the same argument.
+    /// The lease may have expired again when `body` runs. That is safe: a successful heartbeat that was sent after this
+    /// call proves that the broker was unfenced at the moment of the call, even if the response arrives late. Raft's
+    /// ReadIndex uses the same argument.
     ///
     /// The timeout is longer while the controller responds slowly, and while the active controller changes.
     public func whenLeased(

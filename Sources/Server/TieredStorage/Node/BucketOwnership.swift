@@ -48,8 +48,8 @@ final class BucketOwnership: Sendable {
         state.withLock { if case .owned(let owner, _) = $0 { owner } else { nil } }
     }
 
-    /// The reason why the latest check has found that this broker's cluster does not own the key prefix in the bucket,
-    /// or nil if it has found no such reason.
+    /// The reason why this broker's cluster does not own the key prefix in the bucket, according to the latest
+    /// ownership check. The value is nil if that check has found no such reason.
     var denial: (reason: BucketOwner.Denial, failure: RemoteLogFailure)? {
         state.withLock {
             guard case .denied(_, let reason, let failure) = $0 else { return nil }
@@ -57,12 +57,14 @@ final class BucketOwnership: Sendable {
         }
     }
 
-    /// Returns the bucket's owner object, which names the cluster that owns the key prefix, if this broker may try to
-    /// take over the prefix automatically. Otherwise returns nil. A takeover has two conditions:
+    /// Returns the current owner of the bucket's key prefix if this broker may try to take over the prefix
+    /// automatically. Otherwise returns nil.
     ///
-    /// - The cluster ID and the ownership token in the owner object belong to this broker's cluster.
-    /// - The owner object does not list this broker's address, or this broker cannot prove that it belongs to the
-    ///   original cluster and not to a clone.
+    /// An automatic takeover is possible only if the owner record in the bucket has the cluster ID and an ownership
+    /// token of this broker's cluster. Even with such a record, the broker needs a takeover in two cases:
+    ///
+    /// - The record does not list this broker's address.
+    /// - This broker cannot prove that it belongs to the original cluster and not to a clone.
     func claimableOwner(in context: ShardContext) -> BucketOwner? {
         guard context.takesOverAutomatically else { return nil }
         let owner: BucketOwner? = state.withLock {
@@ -95,9 +97,12 @@ final class BucketOwnership: Sendable {
         state.withLock { if case .owned(_, let isConfirmed) = $0 { isConfirmed } else { false } }
     }
 
-    /// Returns an updated version of `owner`, the bucket object that names the owning cluster. The result also lists
-    /// the identity of this broker's metadata directory and the incarnation IDs of all registered brokers. A broker
-    /// that later finds its own values there has proof that it does not belong to a clone of the cluster.
+    /// Returns a copy of `owner` with updated information about the brokers. `owner` is the object in the bucket that
+    /// names the cluster that owns the bucket.
+    ///
+    /// The copy lists this broker's location (machine and directory) and the incarnation IDs of all registered brokers.
+    /// A broker that later finds its own location or incarnation ID in the object knows that it belongs to the owning
+    /// cluster, and not to a clone of that cluster.
     func confirmingBrokers(in owner: BucketOwner, _ context: ShardContext) -> BucketOwner {
         var next = owner
         let registered = context.image.allBrokers.map { ($0.id, $0.incarnationID.description) }
@@ -106,10 +111,10 @@ final class BucketOwnership: Sendable {
         return next
     }
 
-    /// Reads the bucket's owner object, and checks that this broker's cluster owns the key prefix. `completion` runs on
-    /// the loop of `context`, and receives nil if this broker may change the bucket.
+    /// Checks that this broker's cluster owns the key prefix in the bucket, by reading the object that names the owner.
+    /// `completion` runs on the loop of `context`, and receives nil if this broker may change the bucket.
     ///
-    /// - Parameter mayClaim: Whether to create a missing owner object. The owner object is not created if the store
+    /// - Parameter mayClaim: Whether to create that object if it is missing. The object is not created if the bucket
     ///   lacks the segments that this cluster has uploaded.
     func confirm(
         mayClaim: Bool = true, in context: ShardContext, _ completion: @escaping Completion
@@ -200,8 +205,8 @@ final class BucketOwnership: Sendable {
     }
 
     private func compare(_ owner: BucketOwner, in context: ShardContext) -> RemoteLogFailure? {
-        // The broker registration in the metadata image has this process's incarnation ID, and not the ID of an earlier
-        // process. This code never receives an image from before this process registered.
+        // Read this process's incarnation ID from the metadata image. The image cannot have the ID of an earlier
+        // process, because this code only receives images from after this process registered.
         let identity = BucketOwner.BrokerIdentity(
             incarnation: context.image.broker(context.nodeID)?.incarnationID.description ?? "",
             location: location)

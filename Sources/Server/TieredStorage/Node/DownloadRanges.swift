@@ -25,8 +25,8 @@ struct DownloadRanges: Hashable {
         return start..<min(start + size, segmentSize)
     }
 
-    /// Returns one download range for each possible range size, with the largest range first. Each returned range
-    /// contains the byte at `position`.
+    /// Returns all byte ranges in which the segment's byte at `position` can be downloaded. There is one range for each
+    /// download size, and the largest range comes first.
     func ranges(containing position: Int) -> [Range<Int>] {
         sizes.map { range(containing: position, size: $0) }
     }
@@ -45,7 +45,8 @@ struct DownloadRanges: Hashable {
         return range(containing: position, size: size)
     }
 
-    /// Returns all possible download ranges that overlap `positions`, in a stable order and without repetitions.
+    /// Returns every byte range that overlaps `positions` and that could be downloaded as one unit. The result covers
+    /// all download sizes, has a stable order, and has no duplicates.
     func ranges(overlapping positions: Range<Int>) -> [Range<Int>] {
         var seen: Set<Range<Int>> = []
         return sizes.flatMap { size in

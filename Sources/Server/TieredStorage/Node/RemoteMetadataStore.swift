@@ -82,8 +82,9 @@ final class RemoteMetadataStore: RemoteLogMetadataListener {
         }
     }
 
-    /// Adds or removes tokens in the cluster config that proves this cluster's ownership of the bucket. Calls `then` on
-    /// the loop of `context`.
+    /// Adds `tokens` to the cluster config `remote.log.storage.owner.tokens`, or removes them from that config. The
+    /// cluster may change the tiered storage bucket only if the config contains the ownership token that is stored in
+    /// the bucket. Calls `then` on the loop of `context`.
     func changeOwnerTokens(
         _ operation: ListConfigOperation, _ tokens: [String], in context: ShardContext,
         then: @escaping Completion

@@ -69,8 +69,8 @@ final class RemoteReadCache: Sendable {
         /// this time, and the download is retried afterwards.
         var protectedUntil = Instant.distantFuture
         var lastUse = 0
-        /// The time at which a reader last requested the records in this cache entry. The value is nil if the entry has
-        /// no records that a reader still has to read.
+        /// The time of the latest request for this cache entry, if the entry has unread records. The value is nil if
+        /// the records have been read, or if the entry holds no records.
         var unreadSince: Instant?
 
         var hasFailed: Bool { if case .failure? = result { true } else { false } }
@@ -121,9 +121,10 @@ final class RemoteReadCache: Sendable {
             if case .success? = entries[key]?.result { entries[key]?.protectedUntil = time }
         }
 
-        /// Evicts cache entries until at most `target` bytes are in use, or until all remaining entries are still
-        /// protected from eviction. Entries without unread records are evicted before entries with unread records.
-        /// Within each of these two groups, the least recently used entry is evicted first.
+        /// Evicts cache entries until at most `target` bytes are in use, or until no more entries may be evicted. An
+        /// entry may not be evicted before its `protectedUntil` time. Entries whose records have all been read are
+        /// evicted first, and then the entries with unread records. Within each group, the least recently used entry is
+        /// evicted first.
         mutating func evict(
             downTo target: Int, except kept: [Key] = [], keepsUnread: Bool = false, now: Instant
         ) {
@@ -152,15 +153,16 @@ final class RemoteReadCache: Sendable {
     /// exceeds the memory limit. A single reader can therefore always make progress.
     private static let entriesMin = 8
 
-    /// The ratio that limits read-ahead. For each byte that the broker downloads in advance for a consumer, that
-    /// consumer must already have received this many bytes.
+    /// The limit on read-ahead. The broker downloads at most one byte in advance for every
+    /// `deliveredBytesPerUnreadByte` bytes that the consumer has already received.
     static let deliveredBytesPerUnreadByte = 5
 
     let bytesMax: Int
     /// The preferred size in bytes of a block. A block is the largest download that a cache miss can start.
     let blockBytes: Int
-    /// The pool of the buffers that hold downloaded records. The limits suit a cache of the default size. The pool can
-    /// then track all buffers of the cache, and can keep all buffers that one eviction frees for reuse.
+    /// The pool of the buffers that hold downloaded records. Its limits are chosen for a cache of the default size:
+    /// `buffersMax` covers all buffers of such a cache, and `freeBuffersMax` covers the buffers that one eviction
+    /// frees.
     let piecePool = BufferPool(buffersMax: 640, freeBuffersMax: 64)
     private let queuedLoadsMax: Int
     private let gauge: Gauge
@@ -177,11 +179,12 @@ final class RemoteReadCache: Sendable {
     /// this value.
     func setReaderCount(_ count: Int) { state.withLock { $0.readerCount = count } }
 
-    /// The preferred size in bytes of the smallest download.
+    /// The preferred minimum size of a download from remote storage, in bytes.
     var downloadBytesMin: Int { min(blockBytes, max(blockBytes / 32, Self.entryBytesMin)) }
 
-    /// Returns the preferred size in bytes of the download after a cache miss. The size halves with each quarter of the
-    /// cache that unread records occupy, so that the downloads of several hundred readers fit into the cache.
+    /// Returns the preferred size in bytes of a download after a cache miss. The size shrinks as unread records fill
+    /// the cache: it halves at 25 %, and halves again at 50 % and at 75 %. Smaller downloads let several hundred
+    /// readers share the cache.
     func downloadBytes(now: Instant) -> Int {
         blockBytes >> (unreadBytes(now: now) / (bytesMax / 4))
     }
@@ -200,13 +203,15 @@ final class RemoteReadCache: Sendable {
             bytesMax / 2 - unreadBytes(now: now), bytesMax / 4, 64 << 20)
     }
 
-    /// Returns true if a reader may start to download `size` bytes of compressed or encrypted chunks
+    /// Returns true if a fetch may start to download `size` bytes of compressed or encrypted chunks
     /// (docs/design/tiered-storage.md).
     ///
-    /// A chunk must be downloaded as a whole, so the cache may be too small for one chunk from each partition of a
-    /// consumer. When the cache is nearly full, this method therefore returns false, and the consumer first reads the
-    /// chunks that are already cached. The exception is a fetch that has found no records and has already waited. Such
-    /// a fetch may use more memory, and may even evict records that other readers have not read yet.
+    /// A chunk must be downloaded as a whole, and the cache may be too small to hold one chunk for each partition of a
+    /// consumer. This method returns false when the cache is nearly full of unread records, so that the consumer reads
+    /// the cached chunks first.
+    ///
+    /// A fetch that has already waited and has found no records is an exception. Such a fetch may download chunks into
+    /// a nearly full cache, even if that evicts unread records.
     func admitsChunks(size: Int, hasWaited: Bool, now: Instant) -> Bool {
         let unread = unreadBytes(now: now)
         if unread == 0 || unread + size <= bytesMax / 4 * 3 { return true }

@@ -35,7 +35,8 @@ public protocol RemoteLogMetadataClient: AnyObject, Sendable {
     func close()
 }
 
-/// A change of a config that is a list. The raw values are the values in IncrementalAlterConfigs.
+/// An operation that adds values to a list-valued config or removes values from it. The raw values are the operation
+/// codes of IncrementalAlterConfigs.
 public enum ListConfigOperation: Int8, Sendable {
     case append = 2
     case subtract = 3

@@ -1,15 +1,18 @@
 internal import Model
 
-/// A count of the bytes that one topic's finished readers have recently received from tiered storage. A reader is
-/// finished when it has reached the end of its partition's remote records.
+/// A count of the bytes that consumers have recently read from tiered storage in one topic. It covers only the
+/// partitions in which a consumer has reached the end of the remote records.
 ///
-/// A fetch has a download budget, which grows with the bytes that the fetch's partitions have delivered. A partition
-/// without further remote records no longer contributes to that budget. Without this count, a fast consumer of many
-/// small partitions would never get more than the initial budget.
+/// The amount that a fetch may download from tiered storage grows with the bytes that were already read from the
+/// fetch's partitions. A partition stops contributing to that amount when its remote records end. This count preserves
+/// the contribution for a short time. Without it, a fast consumer of many small partitions would never get more than
+/// the initial amount.
 struct FinishedReads {
-    /// How long the bytes in this count still increase a fetch's download budget after the last reader has reached the
-    /// end of its remote records. The time is short, because the broker cannot determine which consumer has read the
-    /// bytes, so the count may also increase the budget of other consumers.
+    /// The time after the latest `add` call at which `bytes` expires. Until then, `bytes` raises the amount that
+    /// fetches of the topic may download from tiered storage.
+    ///
+    /// The time is short, because the broker does not know which consumer has read the bytes. Other consumers of the
+    /// topic may therefore get the higher download limit too.
     private static let lifetime = Duration.seconds(2)
 
     private var bytes = 0
@@ -34,13 +37,13 @@ final class FetchDownloads {
     struct Miss {
         /// True if the start of the batch is cached.
         let isStarted: Bool
-        /// Starts to download the batch, and returns the number of requested bytes. The argument is the preferred size
-        /// in bytes of the download.
+        /// A function that starts to download the record batch that the cache lacks. It takes the preferred download
+        /// size in bytes, and returns the number of bytes that it has requested from the object store.
         let download: (Int) -> Int
     }
 
-    /// A function that starts at most the given number of bytes of read-ahead, and returns the number of requested
-    /// bytes.
+    /// A function that starts to download records before the consumer asks for them. It takes the maximum download size
+    /// in bytes, and returns the number of bytes that it has requested from the object store.
     typealias ReadAhead = (Int) -> Int
 
     var misses: [Miss] = []
@@ -48,9 +51,12 @@ final class FetchDownloads {
     /// True if at least one remote read of this fetch has returned records, or will be retried after a download or a
     /// delay.
     var isProgressing = false
-    /// The number of bytes that were recently delivered from partitions that have no further remote records
-    /// (`FinishedReads`). Each topic has its own count, and this value is the highest count among the topics of this
-    /// fetch. The value increases the fetch's download budget.
+    /// The number of bytes that consumers have recently read from partitions in which they have now reached the end of
+    /// the remote records. These bytes increase this fetch's download budget, so that a fast consumer of many small
+    /// partitions is not limited to the initial budget.
+    ///
+    /// `FinishedReads` counts these bytes for each topic. This value is the highest count among the topics of this
+    /// fetch.
     var finishedBytes = 0
     private let initialBudget: Int
     private var deliveredBytes = 0
@@ -58,8 +64,11 @@ final class FetchDownloads {
 
     init(initialBudget: Int) { self.initialBudget = initialBudget }
 
-    /// Includes one partition in the download budget of the fetch. The partition's delivered bytes increase the budget,
-    /// and its downloaded but unread bytes use up the budget. `cursor` is the position of the partition's next read.
+    /// Adds one partition to the calculation of how many bytes this fetch may download. The limit grows with the bytes
+    /// that the consumer has already read from the partition. Bytes that are downloaded but not read yet count against
+    /// the limit.
+    ///
+    /// - Parameter cursor: The position of the partition's next read.
     func addReader(at cursor: SegmentCursor) {
         deliveredBytes += cursor.sequentialBytes
         unreadBytes += cursor.unreadBytes
@@ -72,9 +81,9 @@ final class FetchDownloads {
         var credit = budget - unreadBytes
         var postponed: [Miss] = []
         for miss in misses.filter({ !$0.isStarted }) + misses.filter(\.isStarted) {
-            // Reserve half of the download budget for record batches that are already partly cached. Otherwise the
-            // first parts of many batches could use up the budget. The remaining parts could then be downloaded for
-            // only one batch at a time.
+            // Start to download a new record batch only while at least half of the budget is left. The other half is
+            // reserved for completing the batches that are already partly cached. Without that reserve, incomplete
+            // batches could use up the budget, and could then be completed only one at a time.
             guard credit >= (miss.isStarted ? 1 : budget / 2) else {
                 postponed.append(miss)
                 continue

@@ -10,20 +10,23 @@ internal import Telemetry
 /// The periodic task that checks that this cluster owns its key prefix in the bucket, and renews the random token that
 /// proves the ownership (docs/design/tiered-storage.md). Confined to the event loop of the first shard.
 ///
-/// One run of the task adds a token to the cluster metadata. The next run writes that token to the *owner object*,
-/// which is the bucket object that names the owning cluster. The other brokers have received the token by then.
+/// A renewal takes two runs of the task. The first run adds a new token to the cluster metadata. The second run writes
+/// the token to the bucket, by which time the other brokers have received the token.
 ///
-/// Only a *confirmed* broker, which is known not to belong to a clone of the cluster, renews the token. Any other
-/// broker can only write a *claim*, which is a request to take over the prefix, to the owner object. A confirmed broker
-/// rejects such claims, so a clone never fences the original cluster while that cluster is running. A confirmed broker
-/// also confirms the other brokers of its own cluster.
+/// A clone of the cluster must never fence the original cluster while the original is running. A broker therefore
+/// renews the token only if it is *confirmed*, which means that it is known not to belong to a clone. A confirmed
+/// broker also confirms the other brokers of its cluster.
+///
+/// An unconfirmed broker can only write a request to take over the prefix to the bucket. A confirmed broker rejects
+/// such requests.
 final class OwnerTokenRenewer {
     /// An ownership token that was added to the cluster metadata, but is not yet in the bucket's owner object.
     private struct IssuedToken {
         let token: String
-        /// The offset of the metadata log that this broker had reached before it added the token.
+        /// The broker's offset in the metadata log just before it added `token` to the cluster metadata.
         let offset: Offset
-        /// The contents of the bucket's owner object when the token was issued.
+        /// The contents of the owner object at the time when the broker issued `token`. The owner object is the object
+        /// in the bucket that names the cluster that owns the key prefix.
         let owner: BucketOwner
     }
 
@@ -34,13 +37,16 @@ final class OwnerTokenRenewer {
 
     private let service: RemoteLogService
     private let context: ShardContext
-    /// The offset of the metadata log at which this broker last saw a change of a topic's configs. Until the first such
-    /// change, the value is the offset at which the broker started. The task uses this offset to decide whether the
-    /// ownership token needs a renewal.
+    /// The metadata offset at which this broker last saw a topic's configs change. The initial value is the metadata
+    /// offset at the broker's startup.
+    ///
+    /// The ownership token, which proves that this cluster owns its key prefix in the bucket, must be renewed if it was
+    /// issued before this offset.
     private var changeOffset: Offset?
     /// The ownership token that the next run of this task writes to the bucket's owner object, or nil.
     private var renewal: IssuedToken?
-    /// The number of consecutive runs of this task in which the ownership token was due for renewal.
+    /// The number of consecutive periodic checks that found the ownership token due for renewal. The token proves that
+    /// this cluster owns its key prefix in the bucket.
     private var dueCount = 0
     private var claim = OwnershipClaim()
     private var isRunning = false
@@ -53,9 +59,10 @@ final class OwnerTokenRenewer {
         if changeOffset == nil || delta.configs.elements.contains(where: { $0.kind == .topic }) {
             changeOffset = context.image.position.lastOffset
         }
-        // After a broker has restarted, immediately list its new process in the bucket's owner object. A rolling
-        // restart can move all brokers to other machines before this task runs again. No broker could then prove that
-        // this cluster is the original cluster and not a clone.
+        // An object in the bucket names the cluster that owns the remote segments, and lists that cluster's broker
+        // processes. This list distinguishes the original cluster from a clone. When a broker restarts, add its new
+        // process to the list immediately. Otherwise a rolling restart could move all brokers to other machines before
+        // the next update, and no broker could prove that it belongs to the original cluster.
         let hasNewProcess = delta.brokers.elements.contains {
             delta.before.broker($0)?.incarnationID != context.image.broker($0)?.incarnationID
         }
@@ -66,7 +73,8 @@ final class OwnerTokenRenewer {
         guard !isRunning, !context.isBucketReadOnly else { return }
         isRunning = true
         let ownership = service.ownership
-        // A cluster without remote segments does not create the bucket's owner object until its first upload.
+        // An object in the bucket names the cluster that owns the key prefix. If this cluster has no remote segments,
+        // do not create that object yet. The first upload creates it.
         ownership.confirm(mayClaim: !service.metadata.partitions.isEmpty, in: context) {
             [self] failure in
             // Try to take over the key prefix only if the owner object was just read. After a failed read, the cached
@@ -83,8 +91,8 @@ final class OwnerTokenRenewer {
                 return finish(ownership.unconfirmedFailure(in: context))
             }
             let next = ownership.confirmingBrokers(in: owner, context)
-            // Update the bucket's owner object only while the controller is renewing this broker's lease. Otherwise
-            // this broker's metadata may have an outdated list of registered brokers.
+            // Update the list of brokers in the bucket's ownership record only while this broker is in contact with the
+            // controller. Otherwise this broker's metadata may have an outdated list of registered brokers.
             if next != owner, context.node.lease.isRenewing(at: context.loop.clock) {
                 ownership.replace(with: next, in: context, finish)
             } else if renewsToken {
@@ -96,8 +104,9 @@ final class OwnerTokenRenewer {
     }
 
     private func advanceClaim(to owner: BucketOwner) {
-        // Continue the takeover of the key prefix only while the controller is renewing this broker's lease. Otherwise
-        // this broker's list of registered brokers may be outdated.
+        // This broker is trying to make its cluster the owner of the key prefix in the bucket. Continue only while the
+        // controller is renewing this broker's lease, because this broker's list of registered brokers may otherwise be
+        // outdated.
         guard context.node.lease.isRenewing(at: context.loop.clock) else { return finish(nil) }
         let ownership = service.ownership
         var next = owner
@@ -116,7 +125,7 @@ final class OwnerTokenRenewer {
 
     private func renewToken(of owner: BucketOwner) {
         guard let issued = renewal.take() else { return startRenewal(of: owner) }
-        // Abandon this renewal if another broker has renewed the ownership token since this broker issued its token.
+        // Abandon this renewal if another broker has renewed the ownership token in the meantime.
         guard owner.token == issued.owner.token, context.ownerTokens.contains(issued.token) else {
             return finish(nil)
         }
@@ -126,8 +135,9 @@ final class OwnerTokenRenewer {
         service.ownership.replace(with: next, in: context, finish)
     }
 
-    /// True if the ownership tokens can be stored in a cluster config. False while a broker runs Apache Kafka, which
-    /// cannot append to a config that it does not know.
+    /// True if this cluster can store the random tokens that prove its ownership of the bucket. The tokens are a list
+    /// in a cluster config. The value is false while any broker runs Apache Kafka, because Kafka cannot append values
+    /// to a config that it does not know.
     private var canStoreTokens: Bool { context.image.allBrokers.allSatisfy { $0.isMartlet } }
 
     private func isDue(_ owner: BucketOwner) -> Bool {
@@ -145,8 +155,8 @@ final class OwnerTokenRenewer {
         guard dueCount > rank * Self.runsPerRank else { return finish(nil) }
         var next = owner
         next.addresses = context.brokerAddresses
-        // Write changed broker addresses to the owner object without waiting for a new token, because a new broker
-        // cannot upload until that object lists its address.
+        // The bucket's owner object lists the addresses of the owning cluster's brokers. If the addresses have changed,
+        // update that object at once, because a new broker cannot upload until its address is listed.
         guard next == owner else {
             return service.ownership.replace(with: next, in: context, finish)
         }

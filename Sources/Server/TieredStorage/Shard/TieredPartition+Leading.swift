@@ -184,12 +184,12 @@ extension TieredPartition {
         return remoteLog().list.segments.filter { $0.lastEpoch <= leaderEpoch }
     }
 
-    /// If tiered storage was disabled for the topic, announces in the remote log metadata that all segments will be
-    /// deleted (docs/design/tiered-storage.md).
+    /// If tiered storage was disabled for the topic, announces in the remote log metadata that all remote segments will
+    /// be deleted (docs/design/tiered-storage.md).
     ///
-    /// The metadata record that starts a segment's deletion could be committed late, after tiered storage has been
-    /// enabled again. The leader therefore commits this announcement before it starts any deletion. A replica that has
-    /// read the announcement keeps its local copies of the records in these segments.
+    /// The leader commits this announcement before it starts any deletion, because a deletion may be delayed until
+    /// after tiered storage has been enabled again. A replica that has read the announcement keeps its local copies of
+    /// the segments' records, so a delayed deletion loses no data.
     func withdrawSegments() {
         guard mayLead, !context.isDeletionHeld, deleting.mayStart(at: context.loop.now),
             let segments = segmentsOfDisabledTopic, !segments.isEmpty,
@@ -202,7 +202,8 @@ extension TieredPartition {
         }
     }
 
-    /// Returns the unneeded remote segments that can now be marked for deletion or, after their grace period, removed.
+    /// Returns the unneeded remote segments that are ready for the next step of their deletion. The first step marks a
+    /// segment as deleted. The second step removes the segment from the bucket after a grace period.
     func segmentsToDelete() -> [RemoteSegmentMetadata] {
         SegmentDeletion.readySegments(
             among: unneededSegments(), in: remoteLog().list, service: service, context: context)

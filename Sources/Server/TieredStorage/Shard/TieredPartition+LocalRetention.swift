@@ -19,8 +19,9 @@ extension TieredPartition {
     func applyLocalRetention() {
         guard let tiering = settingsForLocalRetention() else { return }
         do throws(LogError) {
-            // Durably mark the log as tiered before any segment is deleted. A log that is marked as tiered also
-            // persists its log start offset when `retention.ms` or `retention.bytes` deletes local segments.
+            // Durably mark the log as tiered before any segment is deleted. After a restart, this mark shows that the
+            // log may start before its first local segment. A marked log therefore persists its log start offset when
+            // `retention.ms` or `retention.bytes` deletes local segments.
             if partition.log.isOnDisk { try partition.log.markTiered() }
             // This call deletes nothing, because no segment is below offset zero. The call only rolls the active
             // segment if that segment has expired.

@@ -83,8 +83,10 @@ extension TieredPartition {
         }
     }
 
-    /// Counts this partition's delivered bytes towards the download budget of the fetch. `offset` is the start of the
-    /// partition's next read.
+    /// Includes this partition in the download budget of a fetch. The budget limits the bytes that are downloaded ahead
+    /// of the consumer, and grows with the bytes that the consumer has already read.
+    ///
+    /// - Parameter offset: The offset at which the partition's next read starts.
     private func addReader(at offset: Offset, to downloads: FetchDownloads) {
         let (topic, now) = (name.key.topicID, context.loop.now)
         if let cursor = knownCursor(for: offset) {
@@ -151,8 +153,8 @@ extension TieredPartition {
         CachedSegment(segment, of: name, service: service, loop: context.loop, waiter: waiter)
     }
 
-    /// Returns batches from one segment for a reader that is not part of a fetch, and starts the downloads that the
-    /// reader needs next.
+    /// Returns batches from one remote segment, and starts the downloads that the caller needs next. This method serves
+    /// reads other than Fetch requests, such as the search for an offset by timestamp.
     func records(for request: RemoteReadRequest) throws(ReadInterruption) -> RemoteRecords {
         let downloads = manager.makeDownloads()
         defer { downloads.start() }
@@ -201,14 +203,17 @@ extension TieredPartition {
         }
     }
 
-    /// Returns a download request for the byte range `positions`, which the reader that fetches `offset` needs. The
-    /// cache already has the bytes from that reader's current byte position up to the byte position `missingFrom`.
+    /// Returns a download request for the byte range `positions` of the segment.
+    ///
+    /// - Parameter missingFrom: The position of the first byte that the reader needs and that is not in the cache.
+    /// - Parameter offset: The reader's fetch offset, which identifies the reader.
     private func miss(
         of positions: Range<Int>, from missingFrom: Int, in segment: CachedSegment,
         at offset: Offset
     ) -> FetchDownloads.Miss {
-        // Reset the reader's count of downloaded but unread bytes to the bytes that are still cached, which end at
-        // `missingFrom`. The cache has evicted any other bytes that were downloaded for this reader.
+        // Recompute how many downloaded bytes the reader has not read yet. Only the bytes from the reader's position up
+        // to `missingFrom` are still in the cache. The cache has evicted any other bytes that were downloaded for this
+        // reader.
         let cachedBytes = max(missingFrom - (cursors[offset]?.position ?? missingFrom), 0)
         cursors[offset]?.unreadBytes = cachedBytes
         return FetchDownloads.Miss(isStarted: cachedBytes > 0) { [self] preferredBytes in
@@ -216,8 +221,8 @@ extension TieredPartition {
             do throws(ReadInterruption) {
                 try segment.download(positions, preferredBytes: preferredBytes)
             } catch {
-                // If the download has failed, make the reader repeat its read immediately. The cache keeps the failure,
-                // so the repeated read returns that failure.
+                // If the download has failed, make the reader repeat its read immediately. The cache of remote segment
+                // data remembers the failure, so the repeated read returns that failure.
                 if !wait(after: error) { _ = wait(after: .throttled(until: context.loop.now)) }
             }
             cursors[offset]?.unreadBytes += segment.requestedBytes

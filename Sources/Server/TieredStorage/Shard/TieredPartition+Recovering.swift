@@ -115,8 +115,8 @@ extension TieredPartition {
         SegmentScreening(of: partition, service: service, remoteLog: remoteLog)
     }
 
-    /// Marks the recovery from the bucket as running, and creates the search for the segments that the remote log
-    /// metadata lacks. The caller must start the search.
+    /// Creates a search of the bucket for segments that are missing from the remote log metadata, and sets
+    /// `recovering.isRunning`. The caller must start the search.
     private func discovery(completion: @escaping (RemoteLogFailure?) -> Void) -> SegmentDiscovery {
         recovering.isRunning = true
         let log = partition.log
@@ -130,8 +130,8 @@ extension TieredPartition {
         discovery.isExcluded = {
             boundary?.excludes($0, of: number, localStart: localStart) == true
         }
-        // A topic that was restored from a backup can use remote segments of the original cluster. Keep these segments
-        // even if the original cluster has marked them as deleted after the backup.
+        // A topic that was restored from a backup can use remote segments of the cluster from which the backup was
+        // taken. Keep these segments even if that cluster has marked them as deleted since the backup.
         if let boundary, let localStart, log.earliestOffset < localStart {
             let attached = log.earliestOffset..<localStart
             discovery.isNeeded = { boundary.isOfSource($0) && attached.overlaps($0.offsets) }
@@ -153,21 +153,22 @@ extension TieredPartition {
         return gap.lowerBound < boundary.endOffset(of: name.key.partition)
     }
 
-    /// For a partition that was restored from a backup, adds to the remote log metadata the segments that the partition
-    /// uses from the original cluster's bucket. The leader continues to accept writes while this method runs.
+    /// Adds the segments of a restored partition to the remote log metadata. A partition that was restored from a
+    /// backup can use segments in the original cluster's bucket, and this method searches the bucket for these
+    /// segments. The leader continues to accept writes during the search.
     func indexAttachedSegments() {
         guard mayLead, recovering.mayStart(at: context.loop.now), lacksAttachedSegments else {
             return
         }
         discovery { [self] failure in
-            // After a failure, the next run of the periodic tasks repeats the search.
+            // If listing the segments in the bucket has failed, the next run of the periodic tasks lists them again.
             finish(\.recovering, "indexAttachedSegments", failure ?? missingMetadata) {}
             wakeReaders()
         }.listSegments()
     }
 
-    /// Lets this elected replica start to lead if the bucket has no record at or above the local log end offset
-    /// (docs/design/tiered-storage.md).
+    /// Lets this newly elected leader start serving if its local log reaches at least the end offset of the segments in
+    /// remote storage (docs/design/tiered-storage.md).
     private func leadIfLogReachesBucketEnd() {
         guard checkingBucket.mayStart(at: context.loop.now) else { return }
         checkingBucket.isRunning = true

@@ -77,8 +77,8 @@ extension TieredPartition {
         let list = remoteLog().list
         if condition == .intact, unreadableSegment?.id == segment.id {
             unreadableSegment = nil
-            // The segment is intact, but clear the partition's read failure only if the segment was recorded as damaged
-            // before. Otherwise the read may have failed for a reason that the verification does not check.
+            // Clear the read failure only if the segment, which is now intact, was recorded as damaged. If no damage
+            // was recorded, the read may have failed for another reason that the verification cannot detect.
             if list.isDamaged(segment) { readFailure = nil }
         }
         // Retention may have deleted the segment during the verification.

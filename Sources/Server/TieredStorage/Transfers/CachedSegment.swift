@@ -49,10 +49,11 @@ struct CachedSegment {
     private let loop: any EventLoop
     /// The reader to wake after a download, or nil if the segment is only read ahead.
     var waiter: ReadWaiter?
-    /// True if the fetch that this read belongs to has already waited for records (`RemoteReadRequest.hasWaited`). Only
-    /// then may the read evict cached records that other readers have not read yet.
+    /// False during the first attempt to serve a Fetch request, and true once the request has had to wait for records
+    /// (`RemoteReadRequest.hasWaited`). During the first attempt, this reader must not evict cached records that no
+    /// consumer has read yet, because the request may still get records from its other partitions.
     var hasWaited = true
-    /// The number of bytes of records whose downloads this reader has started.
+    /// The number of bytes of the segment's records that this instance has started to download.
     private(set) var requestedBytes = 0
     /// The entries that this reader has used. Their positions do not overlap, so a response contains exactly the bytes
     /// that were verified, even if the cache replaces an entry during the read.
@@ -213,9 +214,9 @@ struct CachedSegment {
         if let interruption { throw interruption }
     }
 
-    /// Throws if the cache has too little free memory for the compressed or encrypted chunks in `needed`. Before it
-    /// throws, this method shrinks the cache entry that the reader is using, so that the entry starts at the reader's
-    /// next batch. Other partitions can then use the freed memory.
+    /// Throws if the cache has too little free memory for `needed`, the compressed or encrypted chunks that the read
+    /// requires. Before throwing, this method frees memory for other partitions: it drops the bytes before `positions`
+    /// from the cache entry that is being read.
     private func requireAdmission(
         of needed: [(key: RemoteReadCache.Key, size: Int)], toRead positions: Range<Int>
     ) throws(ReadInterruption) {

@@ -18,15 +18,16 @@ struct SegmentDeletion {
     private static let segmentsMax = 32
 
     let segments: [RemoteSegmentMetadata]
-    /// True if this step removes the segments' objects after the grace period. False if this step marks the segments as
-    /// deleted in the bucket.
+    /// Selects one of the two steps of a deletion. False selects the first step, which only marks the segments as
+    /// deleted in the bucket. True selects the second step, which removes the segments' objects after a grace period.
     let removesObjects: Bool
     private let name: RemotePartitionName
     private let service: RemoteLogService
     private let context: ShardContext
 
-    /// Returns the segments in `due` that can now be marked for deletion or, after their grace period, removed. Returns
-    /// no segments if this broker may not delete from the bucket.
+    /// Returns the segments in `due` that are ready for their next deletion step. A segment is first marked as deleted,
+    /// and is removed after a grace period. The result omits the segments that are still in that grace period. The
+    /// result is empty if this broker may not delete from the bucket.
     static func readySegments(
         among due: [RemoteSegmentMetadata], in list: RemoteSegmentList, service: RemoteLogService,
         context: ShardContext
@@ -46,19 +47,20 @@ struct SegmentDeletion {
     ) {
         let list = service.metadata[name.key]
         let unmarked = due.filter { list?.isMarked($0) != true }
-        // This step removes objects if the oldest segment is already marked as deleted in the bucket. Otherwise it
-        // marks the segments.
+        // A deletion has two steps: it first marks segments as deleted, and later removes their objects from the
+        // bucket. Run the step that the oldest segment in `due` needs next.
         removesObjects = due.first?.id != unmarked.first?.id
         let selected = removesObjects ? due.filter { list?.isMarked($0) == true } : unmarked
         segments = Array(selected.prefix(Self.segmentsMax))
         (self.name, self.service, self.context) = (name, service, context)
     }
 
-    /// Marks the segments as deleted, or removes their objects if `removesObjects` is true. The caller must have
-    /// confirmed that this cluster owns the bucket.
+    /// Runs one of the two steps that delete remote segments. The first step marks the segments as deleted in the
+    /// bucket. The second step (`removesObjects`) removes their objects from the bucket. The caller must have confirmed
+    /// that this cluster owns the bucket.
     ///
-    /// - Parameter logStart: The log start offset that is written to the remote log metadata together with the start of
-    ///   the deletion.
+    /// - Parameter logStart: The log start offset to write to the remote log metadata, together with the events that
+    ///   start the deletion.
     func run(logStart: RecordedLogStart? = nil, then: @escaping (RemoteLogFailure?) -> Void) {
         let starts = segments.filter { $0.state != .deleteStarted }.map {
             RemoteLogEvent.Change.updated(

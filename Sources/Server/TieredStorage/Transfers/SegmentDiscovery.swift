@@ -44,9 +44,11 @@ final class SegmentDiscovery {
     /// segment as deleted, even if another cluster has marked the segment as deleted in the bucket.
     var isNeeded: (RemoteSegmentMetadata) -> Bool = { _ in false }
 
-    /// Creates the search for one partition and leader epoch.
+    /// Creates a search for segments that are in the bucket but missing from the remote log metadata. The search covers
+    /// one partition in one leader epoch.
     ///
-    /// - Parameter completion: Called once. It receives nil if the replica may rely on the remote log metadata.
+    /// - Parameter completion: Called once, either with a failure or with nil. Nil means that the replica may rely on
+    ///   the remote log metadata.
     init(
         of name: RemotePartitionName, logEnd: Offset, leaderEpoch: LeaderEpoch,
         service: RemoteLogService, screening: SegmentScreening, context: ShardContext,
@@ -254,8 +256,8 @@ final class SegmentDiscovery {
         guard segment.lastEpoch > leaderEpoch else {
             return RemoteLogEvent.Change.indexing(segment, isDeleted: candidate.isDeleted)
         }
-        // The segment has a higher leader epoch than this cluster has reached. Skip the segment if another cluster owns
-        // the bucket, because that cluster has then uploaded the segment.
+        // The segment's leader epoch is higher than the partition's leader epoch in this cluster. If another cluster
+        // owns the bucket, the segment comes from that cluster, so skip the segment.
         if isBucketOfOtherCluster || service.ownership.denial?.reason == .otherAddresses {
             return []
         }

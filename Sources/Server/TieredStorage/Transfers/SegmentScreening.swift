@@ -25,7 +25,8 @@ final class SegmentScreening {
     private var foreign: [UUID] = []
     /// The IDs of the segments that must not be added to the remote log metadata, including the segments in `foreign`.
     private var rejected: Set<UUID> = []
-    /// True once a newly discovered segment in the bucket has been found to contain the local log's last batch.
+    /// True if one of the remote segments that were passed to `screen` contains the last batch of the local log. This
+    /// match shows that the remote segments continue the local log.
     private var isLogEndConfirmed = false
 
     private var context: ShardContext { partition.context }
@@ -38,17 +39,19 @@ final class SegmentScreening {
         logEnd = partition.log.logEndOffset
     }
 
-    /// Compares newly discovered `segments` with the local log, with the known remote segments and with each other, and
-    /// records which of them belong to another cluster. The caller must pass the segments in ascending order, and
-    /// overlapping segments in the same call.
+    /// Records which of the newly discovered `segments` belong to another cluster. To find out, this method compares
+    /// the segments with the local log, with the known remote segments and with each other.
+    ///
+    /// `segments` must be in ascending order. Segments that overlap each other must be passed in the same call.
     ///
     /// - Parameter deleted: The IDs of the segments that will be recorded as deleted. Such a segment is never served,
-    ///   so it is compared only with the log.
+    ///   so it is compared only with the local log.
     func screen(
         _ segments: [RemoteSegmentMetadata], deleted: Set<UUID>, then: @escaping Completion
     ) {
-        // Compare only the remote segments that overlap the local log. A segment that ends before the local log starts
-        // can neither replace a local record nor cause the local log to be reset to a later offset.
+        // Compare only the remote segments that overlap the local log. A segment that ends before the start of the
+        // local log cannot affect that log: the segment cannot replace a local record, and it cannot make the replica
+        // restart its log at a later offset.
         let first = min(partition.log.logStartOffset, logEnd - 1)
         let reaching = segments.filter { $0.endOffset >= first && $0.startOffset < logEnd }
         compareWithLog(reaching[...]) { [self] failure in
@@ -65,13 +68,14 @@ final class SegmentScreening {
         }
     }
 
-    /// Returns true if a segment that was checked with `screen` may be added to the remote log metadata.
+    /// Returns true if a segment that was found in the bucket may be added to the remote log metadata. Call `screen`
+    /// for the segment first, which checks whether the segment belongs to another cluster.
     func admits(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !rejected.contains(segment.id) else { return false }
         guard segment.endOffset >= logEnd, logEnd > .zero, !isLogEndConfirmed else { return true }
-        // No newly discovered segment contains the local log's last batch, for example because retention has deleted
-        // that segment. A comparison of records therefore cannot show that `segment` continues the local log. Accept
-        // `segment` only if nothing suggests that another cluster has uploaded it.
+        // A comparison of records cannot show that `segment` continues the local log, because none of the segments just
+        // found in the bucket contains the local log's last batch. For example, retention may have deleted the segment
+        // with that batch. Therefore accept `segment` only if there is no sign that another cluster uploaded it.
         let remote = remoteLog()
         let mayBeCopy = service.ownership.denial?.reason == .otherAddresses
         guard remote.list.hasForeignSegments || mayBeCopy && remote.part(at: logEnd - 1) == nil
@@ -99,8 +103,9 @@ final class SegmentScreening {
         else { return then(nil) }
         compareWithLog(segment, at: offset, orFail: then) { [self] isSame in
             guard isSame == false else { return then(nil) }
-            // Mark the later segments first, and `segment` last. If the append to the remote log metadata is
-            // interrupted, `segment` is still unmarked, so the next attempt finds the difference again.
+            // Mark `segment` as `otherRecords` only after the later segments. If the append of these marks is
+            // interrupted, `segment` stays unmarked. The next attempt then compares `segment` with the local log again,
+            // and writes the missing marks.
             let changes =
                 (later.filter { $0.endOffset > offset && $0.id != segment.id } + [segment]).map {
                     SegmentCondition.otherRecords.change(of: $0.id)
@@ -177,9 +182,11 @@ final class SegmentScreening {
             of: segments.map(locate), with: indexed.map(locate), completion: resume)
     }
 
-    /// Excludes from the remote log metadata the segments that `conflicts` rejects. In a conflict, two remote segments
-    /// have different records at the same offset. Returns a failure if that offset is beyond the local log and the
-    /// replica cannot determine which of the two segments belongs to its own cluster.
+    /// Handles conflicts, in which two remote segments have different records at the same offset. The segments in each
+    /// conflict's `rejected` list are kept out of the remote log metadata.
+    ///
+    /// - Returns: A failure if a conflict is at an offset beyond the local log, and it is unknown which of the two
+    ///   segments belongs to this cluster. Otherwise nil.
     private func reject(_ conflicts: [SegmentConflict]) -> RemoteLogFailure? {
         for conflict in conflicts {
             let isAmbiguous = conflict.rejected.count > 1

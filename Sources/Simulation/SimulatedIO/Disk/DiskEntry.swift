@@ -23,11 +23,13 @@ package final class DiskFile {
     var lastWritten = Timestamp(0)
     /// The number of modifications to the file that are durable.
     private var changesDurable = 0
-    /// True if the visible content may have bytes that are neither durable nor part of `changes`.
+    /// True if a sync has failed and has dropped pending writes. Reads of the file may then return bytes that are not
+    /// durable, and that no later sync will make durable.
     private var hasFailedWrites = false
     /// The callbacks that receive the lowest file offset of each change to the visible content.
     package var contentObservers: [(Int) -> Void] = []
-    /// The callbacks that receive the lowest file offset of each change to the durable content.
+    /// The callbacks that are called whenever the file's durable content changes. The argument is the position of the
+    /// first changed byte.
     package var durableContentObservers: [(Int) -> Void] = []
 
     init(number: UInt64) { self.number = number }

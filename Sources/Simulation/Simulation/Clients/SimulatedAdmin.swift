@@ -34,8 +34,9 @@ public final class SimulatedAdmin: @unchecked Sendable {
 
     /// Creates a topic. The request goes to `node` if a node is given, and otherwise to any broker.
     ///
-    /// - Parameter attachment: The topic ID and the first leader epoch of a topic that is recreated from existing
-    ///   segments in the tiered storage bucket. Nil for an ordinary topic.
+    /// - Parameter attachment: Nil for an ordinary topic. Pass a value to recreate a topic from segments that already
+    ///   exist in the tiered storage bucket. The new topic gets the given topic ID, and starts with the given leader
+    ///   epoch.
     public func createTopic(
         _ name: Identifier, partitionCount: Int32, replicationFactor: Int16 = 3,
         settings: [(name: String, value: String)] = [], through node: BrokerID? = nil,

@@ -41,7 +41,8 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
     var transactionLength: Duration?
     /// The time between two transactions, or nil to begin the next transaction at once.
     var pause: Duration?
-    /// True if each record needs a key. The keys are unique, so compaction removes no committed record.
+    /// True if the producer gives each record a key, because the topic is compacted. The keys are unique, so compaction
+    /// removes no committed record.
     private let hasKeys: Bool
 
     public init(

@@ -51,8 +51,9 @@ public final class Workload {
         settings.contains { $0.name == "cleanup.policy" && $0.value.hasPrefix("compact") }
     }
 
-    /// True if consumers may receive deleted keys and aborted records, because a replica has become the leader while
-    /// its log still needed a rebuild because it had missed a compaction (decision 0350).
+    /// True if a replica with an outdated log has become the leader, so that consumers may receive deleted keys and
+    /// aborted records (decision 0350). A log is outdated if compaction removed tombstones or transaction markers
+    /// before the replica could fetch them.
     var hadOutdatedLeader: Bool { partitions.contains(where: cluster.checker.hadOutdatedLeader) }
 
     /// Creates the topic. Returns false if that does not succeed within `limit`.

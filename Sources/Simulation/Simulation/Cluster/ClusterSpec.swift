@@ -35,7 +35,8 @@ public struct ClusterSpec: Sendable {
     public var hasControllerListenerLoop = false
     /// If true, the seed chooses the numbers of data loops and cleaner threads (`ThreadCounts`).
     public var variesThreadCounts = false
-    /// The size in bytes that each disk reports, or nil for a large disk.
+    /// The capacity in bytes that each simulated disk reports. If the value is nil, the disks report their default
+    /// capacity, which is large.
     public var diskBytes: Int64?
     /// Lines of `server.properties` for all nodes.
     public var settings: [String] = []
@@ -60,8 +61,10 @@ public struct ClusterSpec: Sendable {
             })
     }
 
-    /// Returns the disk size (`diskBytes`) for a seed. Two seeds in seven have very small disks, on which the logs of a
-    /// directory may keep only 16 or 48 KiB of batches in memory.
+    /// Returns the disk size (`diskBytes`) for a simulation seed, or nil for the default size.
+    ///
+    /// Two of every seven seeds get a disk of only 1 or 3 MiB. The disk size limits how many unwritten batches the logs
+    /// may keep in memory, so these seeds test very small limits (16 or 48 KiB for each log directory).
     static func diskBytes(for seed: UInt64) -> Int64? { [2: 1 << 20, 4: 3 << 20][seed % 7] }
 
     var controllers: [Member] { members.filter(\.role.isController) }

@@ -246,7 +246,8 @@ public final class SimulatedNode: @unchecked Sendable {
         return status?.hasLease == true
     }
 
-    /// Stalls only the metadata loop, as a very large change of the metadata does.
+    /// Stalls only the event loop that runs the controller and replays the metadata log. This simulates the processing
+    /// of a very large metadata change.
     public func stallMetadataLoop(for duration: Duration) {
         guard isRunning, let loops = servers.last?.loops else { return }
         timeline.add("node \(id.rawValue)'s metadata loop stalls for \(duration.inMilliseconds) ms")

@@ -17,7 +17,8 @@ struct ThreadCounts {
 
     /// The value of `log.cleaner.threads`.
     let cleanerThreadCount: Int
-    /// The number of loops of every process, or nil if each process chooses its own number.
+    /// The number of event loops that serve partitions, if all nodes use the same number. The value is nil if each node
+    /// chooses a new number whenever it starts.
     private let commonLoopCount: Int?
     private var random: PRNG
 
@@ -32,7 +33,7 @@ struct ThreadCounts {
         cleanerThreadCount = varies ? 1 + random.nextInt(3) : 1
     }
 
-    /// Returns the number of data loops of the node's next process.
+    /// Returns the number of event loops that serve partitions after the node's next start.
     mutating func nextLoopCount() -> Int { commonLoopCount ?? Self.chooseLoopCount(&random) }
 
     private static func chooseLoopCount(_ random: inout PRNG) -> Int {

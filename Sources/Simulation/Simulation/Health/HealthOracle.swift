@@ -48,7 +48,7 @@ final class HealthOracle {
         scheduleCheck()
     }
 
-    /// Records that acknowledged records of a partition are no longer in its log.
+    /// Notes that a partition's log has lost acknowledged records.
     func recordsLost(in partition: TopicPartition) { partitionsWithLostRecords.append(partition) }
 
     private func scheduleCheck() {
@@ -96,15 +96,17 @@ final class HealthOracle {
                     $0.isOf(.quorumMajority, .voterReplaced, .voterBehind)
                 }
         case .missingRecords(let partition):
-            // Accept any reported problem of this partition as an explanation, except for failing writes or reads. The
-            // health checks cannot report the record loss directly until the broker that had the records has returned.
+            // The partition is missing records. The health checks cannot report that loss until the broker that had the
+            // records is back. Therefore accept any problem that they report for this partition, except for failing
+            // writes or reads.
             return report.problems.contains {
                 $0.partitions.contains(partition) && !$0.isOf(.writesFailing, .readsFailing)
             }
         case .writes, .reads:
             var hosts = Set(partitions.flatMap { cluster.checker.inSync($0) })
-            // With follower fetching, accept a problem on any broker as the cause. A consumer may still fetch from an
-            // isolated follower that has not learned of its removal from the ISR.
+            // If consumers fetch from followers, a reported problem on any broker can explain why reads fail. For
+            // example, a consumer may still fetch from an isolated follower that has not learned of its removal from
+            // the ISR.
             if case .reads = outage, cluster.plan.fetchesFromFollowers {
                 hosts.formUnion(cluster.brokers.map(\.id))
             }
@@ -148,8 +150,8 @@ final class HealthOracle {
         return found
     }
 
-    /// The nodes of the voters in the quorum leader's current voter set. An element is nil if that voter's disk was
-    /// replaced.
+    /// The simulated node for each voter in the quorum leader's current voter set. An element is nil if that voter's
+    /// disk was replaced.
     private var voters: [SimulatedNode?] {
         var keys: [ReplicaKey] = []
         cluster.controller?.runOnQuorumLoop { keys = $0.quorumVoters }
@@ -216,12 +218,12 @@ final class HealthOracle {
         return false
     }
 
-    /// Returns true if the partition's history justifies a health finding. The finding reports either lost records or
-    /// records that a broker has set aside (removed from the log, but kept on disk).
+    /// Returns true if the partition's history justifies a health finding. The finding reports either lost records, or
+    /// records that a broker has removed from its log but kept on disk (set aside).
     ///
-    /// A report of lost records is justified if a replica has become the leader after its disk lost synced records.
-    /// Such an election is allowed if no other replica has these records. The new leader must still report the loss,
-    /// because it cannot determine whether the records were committed.
+    /// A report of lost records is justified if a replica's disk lost synced records, and the replica then became the
+    /// leader. The controller may elect that replica if no other replica has the lost records. The new leader cannot
+    /// determine whether the lost records were committed, so it must report the loss.
     private func isConfirmed(_ finding: HealthFinding, in partition: TopicPartition) -> Bool {
         finding.isOf(.lostRecords)
             ? cluster.checker.hadLeaderWithLostEnd(in: partition)
@@ -242,9 +244,11 @@ final class HealthOracle {
                 && finding.evidence.contains("stray-log")
     }
 
-    /// Returns the partitions that a health finding names, except for the partitions whose leader has reported a lost
-    /// journal. Such a leader cannot determine whether it lacks records, so its report is not a false alarm. The
-    /// invariant `intactLogsAreWhole` checks that the leader's disk was really damaged.
+    /// Returns the partitions of `finding`, without the partitions whose leader has reported that its journal is
+    /// missing.
+    ///
+    /// A leader without its journal cannot determine whether it has lost records, so a finding about its partition is
+    /// not a false alarm. The invariant `intactLogsAreWhole` checks that the leader's disk was really damaged.
     private func partitionsWithIntactJournal(in finding: HealthFinding) -> [TopicPartition] {
         finding.partitions.filter { !finding.evidence.contains("\($0) (missing-journal)") }
     }
@@ -255,13 +259,16 @@ final class HealthOracle {
     }
 }
 
-/// Adds `HealthOracle` to the randomized (swarm) simulations. Random faults end within seconds, before the health
-/// checks have to report them. The oracle therefore prolongs some faults until a report is required.
+/// Adds `HealthOracle`, which verifies the results of the health checks, to the randomized (swarm) simulations.
+///
+/// Random faults normally end within seconds, which is too short for the health checks to report them. The oracle
+/// therefore prolongs some faults until the health checks are required to report them.
 extension HealthOracle: SwarmPart {
-    /// If a client has made no progress for this long, the oracle assumes that an outage may have started.
+    /// If a client has made no progress for this long, `HealthOracle` assumes that an outage may have started.
     private static let stallMin = Duration.seconds(2)
 
-    /// Delays the healing of the current faults for `outageMax`, if these faults cause an outage.
+    /// Injects the fault `lastingOutage`: keeps the current faults active for up to `outageMax` while they seem to
+    /// cause an outage. Returns true if the oracle has confirmed an outage in that time.
     func inject(_ fault: Fault) -> Bool {
         guard fault == .lastingOutage, confirmedCount == 0 else { return false }
         cluster.time.advance(Self.stallMin + Self.interval)

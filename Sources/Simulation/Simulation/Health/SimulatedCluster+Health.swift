@@ -5,8 +5,8 @@ internal import SimulatedIO
 extension SimulatedCluster {
     /// Returns the health data that `martlet status` would collect, or nil if no broker would respond to that command.
     ///
-    /// Each node supplies the view that its metrics use. The nodes are read directly instead of through the network, so
-    /// observing a cluster does not change the simulation's trace.
+    /// The result combines the health data from which each node computes its own metrics. This method reads that data
+    /// directly instead of through the network, so a call does not change the simulation's trace.
     func observeHealth() -> ClusterHealthData? {
         var views: [BrokerID: ClusterHealthData] = [:]
         for node in nodes where !node.isPaused {

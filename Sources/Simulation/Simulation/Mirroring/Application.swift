@@ -6,26 +6,29 @@ internal import Ports
 internal import SimulatedIO
 internal import WireMessages
 
-/// The simulated clients of the cluster that currently accepts writes: a transactional `BankApplication`, a
-/// non-transactional producer of filler records (*notes*), and a producer of a repartition topic (the *queue*).
+/// The simulated clients of the cluster that currently accepts writes. There are three clients:
 ///
-/// The notes are non-transactional records that are written to the bank's ledger, several per batch, so that the bank's
-/// auditor commits offsets that lie inside a batch. The queue commits offsets without a transaction and then deletes
-/// the earlier records, as Kafka Streams does.
+/// - `BankApplication` writes transactions to its ledger topic.
+/// - A non-transactional producer writes filler records (*notes*) to the same topic, several records per batch. As a
+///   result, the consumer of that topic sometimes commits an offset that lies inside a batch.
+/// - A third client uses a repartition topic (the *queue*) as Kafka Streams does. The client writes records, commits an
+///   offset without a transaction, and then deletes the records below that offset.
 final class Application: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
-    /// The only partition of the simulated repartition topic. Each start of the application writes consecutive numbers
-    /// to this partition.
+    /// The only partition of the simulated repartition topic. The application writes consecutive numbers to this
+    /// partition, and begins a new range of numbers each time it starts.
     static let queue = TopicPartition("queue-repartition", 0)
     static let queueGroup: Identifier = "queue"
-    /// The distance between the number ranges of two consecutive starts of the application. Start number `n` numbers
-    /// its repartition topic values and its bank transfers from `n * generationDistance` on.
+    /// The size of the range of numbers that is reserved for each run of the application. The application uses these
+    /// numbers for its bank transfers and for the values in its repartition topic. In run `n`, the numbers begin at `n
+    /// * generationDistance`.
     static let generationDistance = 100_000
     private static let notesPerBatch = 6
 
     let bank: BankApplication
-    /// The offsets of the non-transactional records in the bank's ledger that are not the first record of their batch.
+    /// The offsets of the non-transactional filler records that this application has written to the topic
+    /// `BankApplication.ledger`. The set omits the first record of each batch.
     private(set) var offsetsInsideBatches: Set<Int64> = []
     private let cluster: SimulatedCluster
     private let host: SimulatedClientHost
@@ -40,8 +43,9 @@ final class Application: @unchecked Sendable {
         bank = BankApplication(in: cluster, pauseMax: 1_500)
         (bank.transferCount, bank.auditsSlowly) = (nextNumber, true)
         bank.hasLongTransfers = true
-        // Shift the range of transactional IDs by one at each start of the application, so that one ID is never used
-        // again. If the last transfer with that ID is lost, no later record with the same ID can hide the loss.
+        // At each start of the application, shift the range of transactional IDs up by one. The lowest ID of the
+        // previous start is then never used again. If the last transaction with that ID is lost, no later record with
+        // the same ID can hide the loss.
         bank.firstTeller = generation
         bank.start()
         host.runtime.loop.post { [self] in

@@ -26,7 +26,8 @@ final class CommittedReader: @unchecked Sendable {
         }
     }
 
-    /// The first partition or group that has not been read completely, or nil if the reader has reached all log ends.
+    /// The name of the first partition that the reader has not read to its end. If all partitions are read, the name of
+    /// the first group whose offsets the reader has not fetched yet. The value is nil if nothing is left to read.
     var unfinished: String? {
         let partition = partitions.first {
             (consumer?.position(of: $0) ?? Offset.none) != cluster.checker.uncheckedLogEnds[$0]

@@ -27,9 +27,9 @@ extension FailoverScenario {
         }
     }
 
-    /// Checks the cluster that was the mirror's source until the last failover, and that is running again. After a
-    /// planned failover, its topics must be read-only. Otherwise the mirror must report that both clusters accept
-    /// writes.
+    /// Checks the mirror's former source cluster, which is running again after a failover. If the failover was planned
+    /// (`wasSwitched`), that cluster's topics must be read-only. If the failover was unplanned, the mirror must report
+    /// that both clusters accept writes.
     func checkFormerSource(wasSwitched: Bool) throws(MirrorViolation) {
         guard wasSwitched else {
             describe(in: writable, untilReported: "Both clusters accept writes")
@@ -106,8 +106,8 @@ extension FailoverScenario {
 
     // MARK: Leftover topics
 
-    /// The value of `leftoverTopic`, which is a topic that exists only in the standby cluster after the last failover.
-    /// The value is nil if there is no such topic, or if the mirror's definition excludes the topic.
+    /// The topic that exists only in the standby cluster after the last failover (`leftoverTopic`). Nil if there is no
+    /// such topic, or if the mirror's definition excludes the topic.
     private var unprotectedTopic: Identifier? {
         let definition = standby.cluster.checker.committedMetadata.definition(
             ofMirror: Self.mirrorName)
@@ -116,8 +116,8 @@ extension FailoverScenario {
         }
     }
 
-    /// Checks that a planned failover of all topics is rejected while a topic (`leftoverTopic`) exists only in the
-    /// standby cluster. Then excludes that topic from the mirror.
+    /// Checks that a planned failover of all topics is rejected because of `leftoverTopic`, a topic that exists only in
+    /// the mirror's destination cluster. Then excludes that topic from the mirror.
     func excludeLeftoverTopic() throws(MirrorViolation) {
         guard let topic = unprotectedTopic else { return }
         var preview = command(.switchOver, topics: [".*"])
@@ -130,9 +130,9 @@ extension FailoverScenario {
         try wait(until: "\(topic) is excluded") { standby.admin.isIdle }
     }
 
-    /// Checks a failover's list of the topics that the mirror has not copied (unprotected topics). The list must
-    /// contain only `unprotectedTopic`, or be empty if that property is nil. That topic exists only in the standby
-    /// cluster, and can contain some of the records of a transaction.
+    /// Checks the list in which a failover reports the topics that the mirror has not copied. The list must contain
+    /// exactly `unprotectedTopic`, a topic that exists only in the standby cluster. If `unprotectedTopic` is nil, the
+    /// list must be empty.
     func checkReport(ofUnprotected reported: [Identifier]) throws(MirrorViolation) {
         let expected = [unprotectedTopic].compactMap { $0 }
         if let topic = expected.first { timeline.add("the failover must report \(topic)") }

@@ -177,8 +177,8 @@ package final class FailoverScenario {
     private func waitForCut() throws(MirrorViolation) {
         transfers.required.formUnion(application?.bank.acknowledged ?? [])
         let (checker, start) = (standby.cluster.checker, time.wallTime)
-        // Wait for failover offsets (a cut) that the mirror has chosen at least 300 ms from now. The delay is needed
-        // because the markers of an acknowledged transaction may not have been written yet.
+        // Wait until the mirror has chosen new failover offsets (a cut). Ignore the offsets that it chooses in the next
+        // 300 ms, because the markers of an acknowledged transaction may not have been written yet.
         let cutTime = start + .milliseconds(300)
         try wait(until: "a new cut has all topics and groups") {
             let (image, topics) = (checker.committedMetadata, mirroredTopics)
@@ -204,7 +204,8 @@ package final class FailoverScenario {
         advance(.milliseconds(time.randomInt(50...900)))
     }
 
-    /// Creates a further topic for the bank's transfers, at most once between two failovers.
+    /// Creates an additional topic to which the simulated bank application writes its transfers. At most one such topic
+    /// is created between two failovers.
     private func createLateLedger() {
         let late = Self.lateLedger(of: round)
         guard let bank = application?.bank, writable.admin.isIdle,
@@ -249,13 +250,12 @@ package final class FailoverScenario {
 
     // MARK: Failover
 
-    /// Waits a few seconds until the mirror's newest cut has an offset that lies inside a record batch. A cut is the
-    /// set of offsets to which a failover truncates the mirrored partitions. Without this wait, a failover would rarely
-    /// have to truncate inside a batch.
+    /// Waits until a failover would truncate a mirrored partition in the middle of a record batch. Gives up after a few
+    /// seconds. Without this wait, the simulation would rarely test such a truncation.
     private func waitForCutInsideBatch() {
-        // Stop the bank transfers to partition 0 of the ledger topic. That partition has the non-transactional batches
-        // inside which a failover can truncate. If a transfer followed these batches, a failover would truncate at the
-        // end of the transfer's batch instead.
+        // Stop the bank's transactions in partition 0 of the ledger topic, so that the partition receives only
+        // non-transactional batches. A failover can truncate the log in the middle of such a batch. If a transactional
+        // batch followed, the failover would truncate at the end of that transactional batch instead.
         application?.bank.accounts.removeAll { $0 == TopicPartition(BankApplication.ledger, 0) }
         let deadline = time.now + .seconds(8)
         while time.now < deadline, !time.isHalted {
@@ -269,7 +269,8 @@ package final class FailoverScenario {
         }
     }
 
-    /// Fails over to the standby cluster, and stops the application.
+    /// Fails over to the standby cluster, and stops the simulated client application. `move` is the kind of failover,
+    /// such as a planned switch.
     private func move(by move: Move) throws(MirrorViolation) {
         if move != .plannedSwitch, isChosen(oneIn: 2) { waitForCutInsideBatch() }
         timeline.add("the application moves by \(move)")

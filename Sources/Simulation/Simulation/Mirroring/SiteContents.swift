@@ -73,8 +73,9 @@ struct SiteContents {
         }
     }
 
-    /// Checks that the bank's auditor, a consume-transform-produce application, has written exactly one output record
-    /// for each ledger record before its committed offsets.
+    /// Checks the output of the simulated bank's auditor, a consume-transform-produce application that reads the ledger
+    /// topic. The auditor must have written exactly one output record for each ledger record below the auditor's
+    /// committed offset in that partition.
     private func checkAudit() throws(MirrorViolation) {
         var expected: [String] = []
         for (name, offset) in groupOffsets where name.topic == BankApplication.ledger {
@@ -91,7 +92,8 @@ struct SiteContents {
         }
     }
 
-    /// Checks that the repartition topic still has all records at and after the committed offset of its consumer group.
+    /// Checks that the simulated repartition topic (`Application.queue`) has lost no unprocessed record. These are the
+    /// records at and after the consumer group's committed offset.
     private func checkQueue() throws(MirrorViolation) {
         let offset = groupOffsets[Application.queue] ?? .none
         let pending = (logs[Application.queue] ?? []).filter { $0.offset >= offset }
@@ -99,8 +101,8 @@ struct SiteContents {
         let isConsecutive = zip(numbers, numbers.dropFirst()).allSatisfy {
             $0 + 1 == $1 || $1.isMultiple(of: Application.generationDistance)
         }
-        // The first unprocessed record may have the group's committed offset plus one, because a failover may have
-        // appended an abort marker at the committed offset itself.
+        // The first unprocessed record is normally at the group's committed offset. The record can also be one offset
+        // later, because a failover may have written an abort marker at the committed offset.
         guard (0...1).contains((pending.first?.offset ?? queueEnd) - offset), isConsecutive else {
             throw MirrorViolation(
                 "unprocessedRecordsRemain",

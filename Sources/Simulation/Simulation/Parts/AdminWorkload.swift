@@ -111,10 +111,13 @@ final class AdminWorkload {
         }
     }
 
-    /// Lowers `min.insync.replicas` while a partition leader is paused (docs/design/replication.md). One of the two
-    /// followers is killed first, so that the leader has uncommitted records. The leader and the other follower are
-    /// then paused, and the killed follower restarts and becomes leader. On resuming, the old leader learns of the new
-    /// leader and the new minimum together.
+    /// Lowers `min.insync.replicas` while a partition leader is paused (docs/design/replication.md). The scenario has
+    /// these steps:
+    ///
+    /// 1. One of the two followers is killed, so that the leader has uncommitted records.
+    /// 2. The leader and the other follower are paused.
+    /// 3. The killed follower restarts and becomes the leader.
+    /// 4. The old leader resumes, and learns of the new leader and the lower `min.insync.replicas` at the same time.
     private func lowerMinISRWhileLeaderIsPaused() {
         let workload = drawGuarded()
         let inSync = cluster.checker.inSync(workload.partitions[0]).map {

@@ -10,8 +10,9 @@ internal import SimulatedIO
 /// The new cluster has its own simulated clock and a copy of the bucket, so the original cluster is not affected. This
 /// type sends the same requests as `martlet tiered-storage attach`.
 final class BucketAttachment {
-    /// The first leader epoch of the topics that are recreated from the bucket. It exceeds every epoch of the original
-    /// cluster, even after a quorum recovery.
+    /// The first leader epoch of the topics that a new cluster recreates from a lost cluster's tiered storage bucket.
+    /// The value exceeds every leader epoch of the lost cluster, even if `martlet storage recover-quorum` was run
+    /// there.
     private static let leaderEpoch = LeaderEpoch(1_000_000)
 
     private let original: TieredCluster
@@ -38,10 +39,11 @@ final class BucketAttachment {
 
     deinit { cluster.end() }
 
-    /// Recreates the topics from the bucket, and reads them with `read_committed`. Reports violations to the original
-    /// cluster's checker.
+    /// Recreates the topics from the bucket in the new cluster, and reads them with `read_committed`. Reports any
+    /// invariant violation to the original cluster's checker.
     ///
-    /// - Returns: The consumed records at the offsets that the original cluster has only in the bucket.
+    /// - Returns: The consumed records, limited to the offsets that the original cluster no longer stores on local
+    ///   disks.
     func attachAndRead(_ workloads: [Workload]) -> [TopicPartition: [(
         offset: Offset, text: String
     )]] {

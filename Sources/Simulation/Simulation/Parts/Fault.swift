@@ -16,7 +16,8 @@ enum Fault: String, CaseIterable, Sendable {
     /// The AlterPartition request that adds a follower to the ISR is delayed, or its response is lost. The joining
     /// follower may also fail.
     case isrExpansionFailure
-    /// Leadership moves without a failure, while the metadata of another broker is delayed.
+    /// A partition's leadership moves without a broker failure. The brokers other than the old and the new leader
+    /// receive the metadata update late.
     case leaderMove
     /// A follower receives metadata updates late while it joins the ISR.
     case laggingMetadata
@@ -39,8 +40,8 @@ enum Fault: String, CaseIterable, Sendable {
     /// Alternatively, all brokers lose their manifest files. A log's manifest describes the data that the log has
     /// synced.
     case manifestDamage
-    /// While a broker is down, a bit of its journal flips, or the journal is shortened. No record is lost, because the
-    /// journal's batches are first written to the segments.
+    /// While a broker is down, a bit of its journal flips, or the journal is shortened. The simulation writes the
+    /// journal's batches to the segments before it damages the journal, so no record is lost.
     case journalDamage
     /// A broker's journal is damaged after `kill -9`. The journal had the broker's only copy of the batches that the
     /// logs kept in memory (their tails), so the broker loses these batches.
@@ -53,7 +54,8 @@ enum Fault: String, CaseIterable, Sendable {
     /// One broker's disk or link is so slow, and for so long, that the cluster must stop depending on that broker.
     case slowBroker
 
-    /// The current faults are prolonged until the time by which the health checks must report the resulting outage.
+    /// If the current faults cause an outage, they are left in place for so long that the health checks must report the
+    /// outage.
     case lastingOutage
 
     // Tiered storage and backup.

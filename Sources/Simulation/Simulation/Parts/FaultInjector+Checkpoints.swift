@@ -68,8 +68,12 @@ extension FaultInjector {
     }
 
     private func hang(_ node: SimulatedNode, for length: Duration, _ random: inout PRNG) {
-        // Each log directory has four threads: one for fsyncs and checkpoints, one for slow work, one for the journal,
-        // and one that writes the logs' in-memory batches to their segments.
+        // Hang one thread of a random log directory. Each log directory has four threads:
+        //
+        // 1. A thread for fsyncs and checkpoints.
+        // 2. A thread for slow background work.
+        // 3. A thread for the journal.
+        // 4. A thread that writes the logs' in-memory batches to their segments.
         let thread = 4 * random.nextInt(node.directories.count) + [1, 1, 3, 4][random.nextInt(4)]
         markForRestart(node)
         node.disk.hang(thread: thread, for: length)

@@ -29,8 +29,9 @@ extension FaultInjector {
         guard !existing.isEmpty, fault != .journalDamage || !node.disk.isFull else { return false }
         let paths = cluster.shuffled(existing).prefix(cluster.randomInt(1...existing.count))
         restart(node) {
-            // Write the journal's batches to the segments first, because the journal is the only local copy of the
-            // batches that were still in memory. The separate fault `tailLoss` tests the loss of that copy.
+            // Before damaging the journal, write its batches to the segments, so that the replica loses no records. The
+            // journal may hold the only local copy of these batches. A separate fault, `tailLoss`, tests the loss of
+            // such batches.
             if fault == .journalDamage { node.restoreSegmentsFromJournals() }
             for path in paths { damage(path, on: node) }
         }
@@ -66,8 +67,9 @@ extension FaultInjector {
         node.disk.flipBit(cluster.randomInt(0...7), ofByte: position, in: path)
     }
 
-    /// Returns the paths of the logs' manifest files on `node` that fault injection may damage. Partitions that receive
-    /// DeleteRecords requests are excluded, because only the manifest stores the effect of such a request durably.
+    /// Returns the paths of the log manifest files on `node` that fault injection may damage. The result excludes
+    /// partitions that receive DeleteRecords requests. Only the manifest durably stores the log start offset that such
+    /// a request sets, so damage to the manifest could undo the deletion.
     private func manifestPaths(on node: SimulatedNode) -> [String] {
         let partitions = allPartitions.filter {
             [.zero, Offset(.max)].contains(cluster.checker.requestedStart(of: $0))

@@ -52,9 +52,10 @@ extension FaultInjector: SwarmPart {
         }
     }
 
-    /// Damages several batches of one broker. The first call in a run chooses a partition leader, because consumers and
-    /// followers read from the leader. Later calls damage the same broker. Returns false if the broker has no batch
-    /// that may be damaged.
+    /// Flips bits in up to four batches of one broker. Returns false if the broker has no batch that may be damaged.
+    ///
+    /// All bit flips of a simulation run hit the same broker. If no broker has been chosen yet, this method chooses a
+    /// partition leader, because consumers and followers read from the leader.
     private func damageSegments(inHeaders: Bool) -> Bool {
         let leader = cluster.checker.leadership(of: cluster.pick(durablePartitions))?.node
         guard let id = bitFlipNode ?? leader else { return false }

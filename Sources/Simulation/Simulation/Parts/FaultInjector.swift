@@ -166,7 +166,9 @@ final class FaultInjector {
         .diskStall, .diskStall, .slowDisk, .fullDisk, .failedSync, .ignoredSync,
     ]
 
-    /// Injects one of `diskFaults`. Returns false if the fault would exceed the fault limits.
+    /// Injects `fault`, which must be one of `diskFaults`, into the node's disk. Returns false if the fault is not
+    /// allowed now: a disk must not start to ignore fsync while its node is stopped, or while `replaced` names a node
+    /// whose disk was replaced.
     @discardableResult
     func injectDiskFault(_ fault: Fault, of node: SimulatedNode) -> Bool {
         if fault == .ignoredSync {
@@ -251,11 +253,11 @@ final class FaultInjector {
             cluster.randomInt(0...corruptiblePartitions.count - 1)]
         var batches = cluster.checker.repairableBatches(topicPartition, on: node.id)
         if inHeader {
-            // Avoid the batches near the end of the committed records. If the flip raised a batch's base offset above
-            // that end, the checker would treat the batch as newly committed.
+            // Do not corrupt a batch near the end of the committed records. A flipped bit could raise the batch's base
+            // offset above that end, and the checker would then treat the batch as newly committed.
             let end = cluster.checker.committedEnd(of: topicPartition)
-            // Also avoid the segment that contains the end of the committed records. The checker stops parsing a
-            // segment at a wrong base offset, so it would miss the batches that are later committed in that segment.
+            // Do not corrupt the segment that contains the end of the committed records. The checker stops parsing a
+            // segment at a corrupt base offset, so it would miss the batches that are later committed in that segment.
             let lastPath = node.paths(of: topicPartition, endingIn: ".log").last { path in
                 let name = path.split(separator: "/").last.flatMap { SegmentFileName(String($0)) }
                 return name?.offset ?? .zero <= end
@@ -385,9 +387,9 @@ final class FaultInjector {
 
     // MARK: Healing
 
-    /// Starts a node after `delay`, unless the fault injection has ended or is suspended by then. In that case the
-    /// method `end` has already started the node. A second start would be wrong, because a scripted fault sequence may
-    /// have stopped the node again and may rely on the node staying down.
+    /// Starts a node after `delay`. Does nothing if `end()` has stopped the fault injection by then, because `end()`
+    /// starts the node itself. A scripted fault sequence may stop the node again after `end()`, and may rely on the
+    /// node staying down.
     func start(_ node: SimulatedNode, after delay: Duration) {
         cluster.time.schedule(after: delay) { [weak self] in
             if self?.isOver == false { node.start() }

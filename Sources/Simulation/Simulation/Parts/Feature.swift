@@ -13,7 +13,8 @@ enum Feature: String, CaseIterable, Sendable {
     case mirrorSource
     /// This cluster mirrors topics of another cluster.
     case mirrorDestination
-    /// A topic has `flush.before.ack=false`. If the run has transactions, their topic has that setting too.
+    /// A topic has `flush.before.ack=false`. If the run has a transaction workload, that workload's topic has this
+    /// setting too.
     case unsyncedTopics
     /// A topic is deleted and undeleted.
     case undelete

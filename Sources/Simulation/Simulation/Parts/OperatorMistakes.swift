@@ -43,8 +43,8 @@ final class OperatorMistakes: SwarmPart {
         let snapshot = takeSnapshot(of: restored)
         cluster.wait(200...1_500)
         if cluster.isChosen(oneIn: 3) {
-            // Restart a random broker, so that the leader epochs in the disk snapshot become outdated. If the restarted
-            // broker is the broker `restored`, the broker epoch in the snapshot becomes outdated too.
+            // Restart a random broker, so that the leader epochs in the disk snapshot become outdated. If the snapshot
+            // was taken from this same broker, the broker epoch in the snapshot becomes outdated too.
             restart(cluster.pick(brokers))
             awaitRecovery()
             cluster.wait(200...600)

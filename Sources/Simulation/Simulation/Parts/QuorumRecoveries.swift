@@ -12,8 +12,8 @@ internal import SimulatedIO
 /// delete a record until the operator confirms the recovery.
 final class QuorumRecoveries: SwarmPart {
     private let cluster: SimulatedCluster
-    /// The topics whose records the brokers must not delete until an operator has confirmed the quorum recovery
-    /// (`DeletionHold`). These topics are neither compacted nor tiered.
+    /// The workloads whose topics the scenario checks for deleted records. The brokers must not delete any record until
+    /// an operator has confirmed the quorum recovery (`DeletionHold`). The topics are neither compacted nor tiered.
     private let watched: [Workload]
     private let voters: VoterChangeWorkload?
     private let admin: SimulatedAdmin

@@ -11,7 +11,7 @@ final class RecordWorkloads: SwarmPart {
     let messages: Workload
     /// A compacted topic whose keys are overwritten.
     private let balances: Workload?
-    /// A compacted topic whose keys are deleted.
+    /// A compacted topic that receives tombstones.
     private let profiles: Workload?
     /// A topic with `retention.bytes`.
     private let metrics: Workload?

@@ -8,7 +8,7 @@ internal import SimulatedIO
 struct SimulatedMirror {
     private static let name: Identifier = "dr"
 
-    /// The topics of the source. The source must not delete their records or tombstones.
+    /// The mirrored topics in the source cluster. These topics must be configured to keep their records and tombstones.
     private let originals: [Workload]
     /// The destination cluster's copies of the topics in `originals`.
     let copies: [Workload]

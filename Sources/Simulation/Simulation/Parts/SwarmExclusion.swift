@@ -47,8 +47,8 @@ public struct SwarmExclusion: Sendable {
     var otherFaults: [Fault] = []
     let reason: String
 
-    /// The text that `simulate --exclusions` prints: the excluded combinations, and the faults that depend on a
-    /// feature.
+    /// The lines that `simulate --exclusions` prints. They list the faults and features that a simulation run never
+    /// combines, and then the faults that require a certain feature.
     public static var listing: [String] {
         let exclusions = table.flatMap { entry in
             let others = entry.features.map(\.rawValue) + entry.otherFaults.map(\.rawValue)

@@ -10,28 +10,31 @@ protocol SwarmPart: AnyObject {
     /// The topics that the simulation run creates before it calls `start`. The run may reassign the partitions of these
     /// topics. It also checks that consumers receive the same records whichever replica is the leader.
     var workloads: [Workload] { get }
-    /// The topics that a cluster mirror creates during `start`. Apart from their creation, the simulation treats these
-    /// topics like those in `workloads`.
+    /// The topics that a cluster mirror creates during `start`. The simulation run does not create these topics, but
+    /// otherwise treats them like the topics in `workloads`.
     var mirroredTopics: [Workload] { get }
     func start()
     /// Performs a random operation of this workload. Called at each step while faults are being injected. This method
     /// must not advance the simulated time.
     func performRandomOperation()
-    /// Injects `fault` if it belongs to this part. Returns true if the fault has taken effect.
+    /// Injects `fault` if this component of the simulation is responsible for that kind of fault. Returns true if the
+    /// fault has taken effect.
     func inject(_ fault: Fault) -> Bool
     /// Heals the faults that this part has injected. The simulation calls this method between faults and after the last
     /// fault.
     func heal()
     /// Stops starting new operations.
     func stop()
-    /// Returns true once all operations have ended. The run polls this method after `stop`.
+    /// Returns true once all operations of this part's workload have ended. The simulation polls this method after it
+    /// has called `stop`.
     func isDone() -> Bool
     /// Checks the results of this part's workload. The simulation calls this method after the faults, when the cluster
     /// is healthy again.
     func verify()
     /// Runs the final checks, which may delete topics or stop nodes.
     func finish()
-    /// The features that this part has exercised with an observable effect, for the coverage report.
+    /// The features that this component of the simulation has used with an observable effect. The coverage report
+    /// counts these features.
     var usedFeatures: [Feature] { get }
 }
 

@@ -13,9 +13,9 @@ struct SwarmSelection: Equatable, Sendable {
         var optionalFeatures: [Feature] = []
         var faults: [Fault] = []
         var optionalFaults: [Fault] = []
-        /// Optional faults of which a seed chooses at most one in this preset. The limit exists only so that the
-        /// preset's regression seeds still reproduce the runs that originally failed. The default simulation can
-        /// combine these faults.
+        /// A set of optional faults that exclude each other in this preset: each seed chooses at most one of them. This
+        /// restriction exists only so that the preset's regression seeds still reproduce the runs that originally
+        /// failed. The default simulation can combine these faults.
         var alternativeFaults: Set<Fault> = []
 
         static let all = Preset(optionalFeatures: Feature.allCases, optionalFaults: Fault.allCases)
@@ -67,7 +67,8 @@ struct SwarmSelection: Equatable, Sendable {
 
     func has(_ feature: Feature) -> Bool { features.contains(feature) }
 
-    /// Returns true if the run has no other feature than `feature` and the journal.
+    /// Returns true if `feature` is the only feature that this simulation run has enabled. The feature `.journal` is
+    /// ignored.
     func hasOnly(_ feature: Feature) -> Bool { features.filter { $0 != .journal } == [feature] }
 
     func has(_ fault: Fault) -> Bool { faults.contains(fault) }
@@ -81,7 +82,8 @@ struct SwarmSelection: Equatable, Sendable {
 
     /// Returns the probability that a seed selects the feature, in twelfths.
     private static func twelfths(of feature: Feature) -> UInt64 {
-        // The journal is enabled by default, so most seeds have it. A mirror needs a second cluster, which is costly.
+        // Select the journal often, because it is enabled by default. Select a mirror rarely, because simulating its
+        // second cluster is expensive.
         [.journal: 9, .mirrorSource: 2, .mirrorDestination: 3][feature] ?? 4
     }
 

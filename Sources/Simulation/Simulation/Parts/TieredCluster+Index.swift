@@ -57,8 +57,8 @@ extension TieredCluster {
         for partition in partitions {
             guard let key = cluster.checker.key(of: partition), let leader = inSync(partition).last
             else { continue }
-            // Do not add the segments whose records are still in the leader's local log to the repaired metadata,
-            // because the leader uploads these records again.
+            // Skip a remote segment if the leader's local log still has the segment's records, because the leader
+            // uploads these records again. Segments that are marked as deleted are never skipped.
             let localStart = localStart(of: partition, on: leader)
             let changes = stored.filter { listed, metadata in
                 listed.name.topicID == key.topicID.uuid && listed.name.partition == key.partition
@@ -68,8 +68,8 @@ extension TieredCluster {
             }
             append(changes, of: partition.topic, key, using: admin)
         }
-        // Wait until the leader has uploaded its local segments again. A follower needs these uploads if it has deleted
-        // more local segments than the leader has.
+        // Wait until the leader has uploaded the local segments that the repaired metadata omits. A follower may have
+        // deleted its local copies of these segments already, and then depends on the uploaded copies.
         cluster.wait(2_000...3_000)
     }
 

@@ -3,7 +3,7 @@ internal import Model
 internal import Ports
 internal import SimulatedIO
 
-/// The operations and faults of tiered storage.
+/// The random client operations that the tiered storage workload performs, and the faults that the workload injects.
 extension TieredStorageWorkload {
     func performRandomOperation() {
         if cluster.isChosen(oneIn: 6) { readFromStart(cluster.pick([orders, events])) }

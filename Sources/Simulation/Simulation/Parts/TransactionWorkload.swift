@@ -15,8 +15,8 @@ final class TransactionWorkload: SwarmPart {
 
     private let cluster: SimulatedCluster
     private let workload: Workload
-    /// The number of transactional producers. A run that tests only transactions uses more producers, because such a
-    /// run otherwise needs less CPU time.
+    /// The number of transactional producers. A run that tests only transactions has CPU time to spare, so it uses more
+    /// producers.
     private let producerCount: Int
     private var producers: [SimulatedTransactionalProducer] = []
     private var reader: SimulatedConsumer?
@@ -54,8 +54,10 @@ final class TransactionWorkload: SwarmPart {
         reader?.start()
     }
 
-    /// Starts a producer that takes over its transactional ID from any previous producer. Producer 1 usually has an
-    /// open transaction. The other producers have short transactions, and some of their aborts race with their writes.
+    /// Starts a producer that takes over its transactional ID from any previous producer.
+    ///
+    /// Producer 1 runs long transactions without a pause, so it has an open transaction most of the time. The other
+    /// producers run short transactions, and sometimes abort while their Produce requests are still in flight.
     private func startProducer(_ number: Int) -> SimulatedTransactionalProducer {
         incarnationCount += 1
         let producer = SimulatedTransactionalProducer(

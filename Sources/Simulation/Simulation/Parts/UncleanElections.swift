@@ -21,13 +21,14 @@ final class UncleanElections: SwarmPart {
     private var partition: TopicPartition { workload.partitions[0] }
     private var checker: InvariantChecker { cluster.checker }
 
-    /// Creates the scenario. Returns nil if the run uses tiered storage and has no compacted, expiring or mirrored
-    /// topics, because `TieredStorageWorkload` performs the unclean elections of tiered topics.
+    /// Creates the scenario. Returns nil if the run uses tiered storage without compaction, retention or mirroring. In
+    /// such a run, `TieredStorageWorkload` already performs the unclean elections.
     init?(on cluster: SimulatedCluster, _ selection: SwarmSelection, mirrored: [TopicPartition]) {
         let hasOtherTopics = selection.has(.compaction) || selection.has(.retention)
         guard !selection.has(.tiering) || hasOtherTopics || !mirrored.isEmpty else { return nil }
         var settings = [("internal.segment.bytes", "1024")]
-        // Most runs compact the topic, because a follower has to rebuild its log only if it has missed a compaction.
+        // Use a compacted topic in most runs, so that these runs can test log rebuilds. A follower has to rebuild its
+        // log only if it has missed a compaction.
         if selection.has(.compaction) || cluster.isChosen(oneIn: 2) {
             settings = RecordWorkloads.compaction()
         } else if selection.has(.retention) {
@@ -73,8 +74,8 @@ final class UncleanElections: SwarmPart {
             checker.inSync(partition).contains(other.id)
         }
         write { cluster.wait(500...1_500) }
-        // Check only the records with numbered values, which the workload's producer has written. The other records may
-        // have been deleted by tombstones that have expired, so the rebuild of a follower's log may remove them.
+        // Check only the records of the workload's producer, which writes numbers as values. The other records may have
+        // been deleted by tombstones that have since expired. A follower that rebuilds its log may drop such records.
         checker.checkStillStored(
             survivors.filter { ProduceConsumeHistory.Value($0.value) != nil }, of: partition,
             on: followers.map(\.id))

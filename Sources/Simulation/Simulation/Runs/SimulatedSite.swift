@@ -5,8 +5,8 @@ internal import SimulatedIO
 /// One of the two clusters in a cluster mirror simulation, with its own randomly selected faults and replica moves. The
 /// folder `Mirroring` provides the workload and the checks.
 package final class SimulatedSite {
-    /// The features and faults from which each of the two clusters chooses. The list has only faults that lose no
-    /// acknowledged record and that can be injected without a `Workload` object.
+    /// The features and faults from which each of the two clusters chooses. None of these faults loses an acknowledged
+    /// record. The list also omits the faults that need the simulator's standard producers and consumers (`Workload`).
     private static let preset = SwarmSelection.Preset(
         optionalFeatures: [.reassignment, .directoryMoves, .minISROne, .journal],
         optionalFaults: [
@@ -93,7 +93,7 @@ package final class SimulatedSite {
     /// `beginLongAbsence` stays down.
     package func heal() { injector.healAllFaults() }
 
-    /// Stops a broker for several seconds, unless a broker is already absent.
+    /// Stops a broker for several seconds. Does nothing if the same fault already keeps a broker stopped.
     package func beginLongAbsence() { _ = injector.inject(.longAbsence) }
 
     /// Cuts the power of all nodes until `endFaults` is called.

@@ -33,12 +33,13 @@ extension TargetedTieringScenario: SimulationRun {}
 public enum SimulationKind: String, Sendable {
     /// The default kind, in which the seed chooses a subset of all features and faults.
     case swarm = "--swarm"
-    // These kinds are randomized like the default kind, but their seeds choose among fewer features and faults.
+    // The next four simulation kinds work like `swarm`: the seed selects random features and faults. However, each of
+    // the four kinds selects from a smaller set.
     case transactions = "--transactions"
     case restores = "--restores"
     case tiered = "--tiered"
     case backup = "--backup"
-    /// The simulation in which all faults of nodes, disks and links occur in every run.
+    /// The general fault injection simulation. Every run enables all kinds of node, disk and network faults.
     case faults = "--faults"
     case groups = "--groups"
     case shares = "--shares"

@@ -34,7 +34,8 @@ public struct SwarmCoverage: Sendable {
             + (unreached.isEmpty ? "none" : unreached.joined(separator: " "))
     }
 
-    /// One line for each fault, with the features with which the fault has and has not occurred.
+    /// One line of text for each fault. The line lists the features that the runs have tested together with the fault,
+    /// and then the features that no run has tested with the fault.
     public var lines: [String] {
         func names(_ features: [Feature]) -> String {
             features.isEmpty ? "none" : features.map(\.rawValue).joined(separator: " ")

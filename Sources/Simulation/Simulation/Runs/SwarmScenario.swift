@@ -126,8 +126,8 @@ final class SwarmScenario {
             for part in parts { part.performRandomOperation() }
             cluster.wait(100...900)
         }
-        // Heal the other faults while a broker is down for a long time. The other replicas need time without faults to
-        // remove the records that the stopped replica still has.
+        // If a broker is being kept down for a long time, end all other faults. The running replicas need time without
+        // faults, so that compaction and retention can remove records while that broker is away.
         if injector.isBrokerAbsent { for part in parts { part.heal() } }
         cluster.waitUntil("the absence has ended") { !injector.isBrokerAbsent }
         return isRunning
@@ -143,7 +143,8 @@ final class SwarmScenario {
     }
 
     private func inject(_ fault: Fault) {
-        // Tiered storage and the backup each have an object store, so a fault can belong to several parts.
+        // Offer the fault to every `SwarmPart`, because a fault can apply to several simulated features. For example,
+        // tiered storage and the backup each have an object store that can fail.
         for part in parts where part.inject(fault) { injector.injectedFaults.insert(fault) }
     }
 
@@ -165,8 +166,11 @@ final class SwarmScenario {
         return isRunning
     }
 
-    /// Ends all faults, and waits until the cluster is healthy. Returns false if the cluster does not recover. The run
-    /// then fails, unless a replaced disk had the last in-sync replica, in which case an operator must choose a leader.
+    /// Ends all faults, and waits until the cluster is healthy. Returns false if the cluster does not recover.
+    ///
+    /// A cluster that does not recover fails the simulation run, with one exception. If a disk replacement has
+    /// destroyed a partition's last in-sync replica, the cluster is expected to wait for an operator to choose a
+    /// leader.
     private func healAndWait() -> Bool {
         injector.end()
         for part in parts { part.heal() }

@@ -289,7 +289,7 @@ public final class TargetedFaultScenario {
         advance(milliseconds: 5_000...6_000)
         let paths = Set(checker.repairableBatches(topicPartition, on: victim.id).map(\.path))
             .sorted()
-        // The removed segment must be followed by other closed segments.
+        // The test removes the second segment below. Other closed segments must follow that segment.
         guard paths.count >= 4 else {
             return checker.report(
                 .clusterRecovers, "the follower has fewer than four closed segments")

@@ -26,13 +26,16 @@ extension TargetedTieringScenario {
         verifyRecords()
     }
 
-    /// Disables tiered storage and enables it again, while appends to `__remote_log_metadata` are being retried and one
-    /// replica is down. The replicas must keep their local copies of the remote segments that the leader deletes
+    /// Tests that the replicas keep their local copies of the remote segments that the leader deletes
     /// (docs/design/tiered-storage.md).
     ///
-    /// The method runs three rounds. The first round delays the metadata record in which the leader announces the
-    /// deletion. The other two rounds delay the deletion itself. The replica that is down is killed in the first two
-    /// rounds, and is paused in the third round.
+    /// The test disables tiered storage, so that the leader starts to delete the remote segments, and then enables
+    /// tiered storage again. Meanwhile, one replica is down, and appends to `__remote_log_metadata` are being retried.
+    /// The test has three rounds:
+    ///
+    /// - Round 1 kills the replica, and delays the metadata record in which the leader announces the deletion.
+    /// - Round 2 kills the replica, and delays the deletion itself.
+    /// - Round 3 pauses the replica, and delays the deletion itself.
     func enableDuringDeletion() {
         let (replicas, outsider) = moveReplicasOffOneBroker()
         let (admin, metadataTopic) = (workload.admin, Identifier.remoteLogMetadataTopic)
@@ -83,8 +86,9 @@ extension TargetedTieringScenario {
         advance(milliseconds: 1_000...1_500)
     }
 
-    /// Restarts all replicas with a topic that has neither tiered storage nor `remote.log.delete.on.disable`, as a
-    /// restore of old cluster metadata does. The replicas must keep the remote records (docs/design/tiered-storage.md).
+    /// Turns off `remote.storage.enable` and `remote.log.delete.on.disable` while all replicas of the topic are down,
+    /// and then restarts the replicas. Restoring old cluster metadata has the same effect. The replicas must keep the
+    /// remote records (docs/design/tiered-storage.md).
     func loseTieringConfigs() {
         let (replicas, outsider) = moveReplicasOffOneBroker()
         waitUntilAllIsRemote()

@@ -124,7 +124,8 @@ extension TargetedTieringScenario {
                 }
         }
         guard let stale = tiered.leaveFollowerBehind(in: partition) else { return }
-        // Each replica deletes its local segments at its own pace, and any of these replicas can become the leader.
+        // Wait until every in-sync replica has deleted its local copy of the records that the follower needs. Checking
+        // only the leader is not enough, because any in-sync replica can become the leader.
         let end = committedEnd
         cluster.waitUntil("no replica has the records that the follower needs") {
             inSync.allSatisfy { tiered.localStart(of: partition, on: $0) > end }

@@ -18,8 +18,9 @@ extension MetadataDraft {
         setState(key, toParts: parts, in: ConfigResource(deletedTopic: topic))
     }
 
-    /// Stores a serialized message in the state of a deleted topic or a cluster mirror. The parts of the message go
-    /// into the configs `<key>.0`, `<key>.1` and so on. Leftover parts of an earlier message are removed.
+    /// Stores a serialized value in the configs of `resource`, which stands for a deleted topic or a cluster mirror.
+    /// Each element of `parts` goes into its own config: `<key>.0`, `<key>.1` and so on. If the previous value had more
+    /// parts, the extra configs are removed.
     mutating func setState(_ key: String, toParts parts: [String], in resource: ConfigResource) {
         var index = 0
         while index < parts.count || image.config("\(key).\(index)", of: resource) != nil {
@@ -53,9 +54,11 @@ extension MetadataDraft {
         guard var state = image.mirroredTopic(id)?.state, state.phase != .stopped,
             image.deletedTopic(id) != nil
         else { return removeState(resource) }
-        // A cut is the set of offsets to which a failover truncates the mirrored topics. The mirror's future cuts omit
-        // the deleted topic, so store the time of the current cut in the topic's own state. If a planned switchover of
-        // the mirror is in progress, the switchover also continues without the topic.
+        // The mirrored topics share one timestamp (`cutTime`), which states when their failover offsets were computed.
+        // That timestamp keeps advancing, but the deleted topic's offsets do not. Therefore copy the current timestamp
+        // into the topic's own state.
+        //
+        // If a planned switchover is in progress, it continues without the deleted topic.
         if state.isInCut {
             state.cutTimeMs = image.cutTime(ofMirror: state.mirrorName)?.rawValue ?? -1
             state.isInCut = false

@@ -3,9 +3,10 @@ internal import TextFormats
 
 /// The checks of the brokers' processes, connections and certificates.
 extension ClusterHealthData {
-    /// Reports expired, expiring and not yet valid certificates. The findings cover the certificates that the nodes
-    /// report about themselves, and the invalid controller certificates that prevent a broker from querying a
-    /// controller.
+    /// Reports certificates that have expired, will expire soon or are not valid yet.
+    ///
+    /// Normally, each node reports its own certificates. A controller cannot do so if its invalid certificate prevents
+    /// brokers from connecting. The check detects that case from the error message of the failed connection.
     var certificateFindings: [HealthFinding] {
         observedNodes.flatMap(\.certificateFindings)
             + failedControllers.filter { Self.reportsInvalidCertificate($0.reason) }.map {
@@ -322,7 +323,7 @@ extension NodeHealthData.Certificate {
     /// period. The tools that issue such certificates normally renew them before the last eighth begins.
     private static let warningPeriodDivisor = 8
 
-    /// How long before its expiry a health check starts to warn about this certificate.
+    /// The length of the warning period. A health check starts to warn this long before the certificate expires.
     fileprivate var notice: Duration {
         lifetime.map { min(Self.warningPeriodMax, $0 / Self.warningPeriodDivisor) }
             ?? Self.warningPeriodMax

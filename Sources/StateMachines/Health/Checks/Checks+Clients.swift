@@ -62,8 +62,8 @@ extension NodeHealthData {
     /// Reports the listeners, APIs, partitions and tasks that keep failing for any cause (decision 0518).
     fileprivate var sustainedFailureFindings: [HealthFinding] {
         let rejected = sustainedFailures.filter { $0.scope == .partition }
-        // Omit the failures of the Produce and Fetch APIs if a finding about specific partitions already describes
-        // these failures more precisely.
+        // Do not report the failures of the Produce and Fetch APIs if the health report already lists these failures
+        // for specific partitions, which is more precise.
         let operations = failingRequests.filter { $0.duration >= Self.failureNotice }.map(
             \.operation)
         let described = [
@@ -77,9 +77,9 @@ extension NodeHealthData {
         return (rejected.prefix(1) + others).map { finding(of: $0, rejected: partitions) }
     }
 
-    /// Returns the finding for a listener, an API, a partition or a task that keeps failing.
+    /// Returns the health finding for a listener, an API, a partition or a background task that keeps failing.
     ///
-    /// - Parameter rejected: The partitions in which every write fails.
+    /// - Parameter rejected: The partitions for which this node rejects every write.
     private func finding(of failure: SustainedFailure, rejected: [TopicPartition]) -> HealthFinding
     {
         let (node, name) = (id.rawValue, failure.name)

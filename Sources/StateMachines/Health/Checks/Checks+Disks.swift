@@ -14,9 +14,9 @@ extension ClusterHealthData {
         }
     }
 
-    /// If `finding` reports low disk space or inodes but clients are not affected, returns the finding with the
-    /// severity `warning`. That warning omits the remedies that discard data, because the operator has time to add
-    /// space. Returns any other finding unchanged.
+    /// Downgrades a finding about low disk space or inodes to a warning if clients are not affected. The warning omits
+    /// the remedies that discard data, because the operator has time to add space. All other findings are returned
+    /// unchanged.
     private func adjustedToClients(_ finding: HealthFinding, of id: BrokerID) -> HealthFinding {
         guard finding.isOf(.diskSpace, .diskInodes),
             finding.severity != .error || hasFailedOver(from: id)
@@ -57,12 +57,14 @@ extension ClusterHealthData {
 }
 
 extension NodeHealthData {
-    /// Reports the log directories that have failed, or that have run out or will run out of bytes or inodes.
+    /// Reports the log directories that have failed, and the log directories whose disk space or inodes are exhausted
+    /// or will be exhausted.
     ///
     /// - Parameter leading: The partitions that the node leads.
-    /// - Parameter uploadedTopic: A topic whose local segments are also in tiered storage.
-    /// - Parameter isRedundant: True if the node's partitions keep working without a failed directory. A failed
-    ///   directory is then only a warning.
+    /// - Parameter uploadedTopic: A topic whose local segments are also in tiered storage. The findings suggest
+    ///   deleting these local segments to free space.
+    /// - Parameter isRedundant: True if the node's partitions stay available when one of its log directories fails.
+    ///   Such a failure is then reported as a warning instead of an error.
     package func diskFindings(
         leading: [TopicPartition] = [], uploadedTopic: Identifier? = nil, isRedundant: Bool = false
     ) -> [HealthFinding] {

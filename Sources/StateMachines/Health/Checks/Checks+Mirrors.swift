@@ -85,9 +85,9 @@ extension MirrorHealthData {
             partitions: progress.topics.filter { names.contains($0.name) }.flatMap(\.partitions))
     }
 
-    /// Reports an unfinished failover. If no failover is in progress, reports the problems that the mirror's
-    /// coordinator has listed. These problems are omitted while the source cluster is unreachable, because
-    /// `sourceFinding` already reports the unreachable source, which is their cause.
+    /// Reports an unfinished failover, or otherwise the problems that the mirror's coordinator has listed. If the
+    /// source cluster is unreachable, this method omits the coordinator's problems, because `sourceFinding` already
+    /// reports their cause.
     private func stallFinding(_ progress: Progress) -> HealthFinding? {
         let stopping = topics(in: .stopping)
         guard stopping.isEmpty else {

@@ -7,11 +7,12 @@ extension ClusterHealthData {
     /// The reason why a partition has no leader, which determines the remedies.
     private struct LeaderlessCause: Hashable {
         enum Kind: Int {
-            /// An eligible leader replica is running. The controller delays the election until it has compared that
-            /// replica's log with the logs of the other candidates, which are still unavailable (decision 0138).
+            /// An eligible leader replica is running, but other candidates for leadership are unavailable. The
+            /// controller delays the election, because it first wants to compare the logs of the candidates (decision
+            /// 0138).
             case logComparison
-            /// The election waits for unavailable brokers, but the partition also has a replica on a broker for which
-            /// the election does not wait. An unclean leader election could choose that replica.
+            /// All candidates for a clean leader election are unavailable, but the partition has another replica that
+            /// is not a candidate. An unclean leader election could choose that replica.
             case hasOtherReplica
             case hasNoOtherReplica
         }

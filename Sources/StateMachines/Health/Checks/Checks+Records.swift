@@ -33,7 +33,8 @@ extension ClusterHealthData {
             finding.problem +=
                 " The broker lists only some partitions, so others may be affected too."
         }
-        // Consumers read from the leader, so the missing or corrupt records of a follower only reduce the redundancy.
+        // Report only a warning if this broker is a follower of all affected partitions. Consumers read from the
+        // leader, so they still get every record.
         if finding.isOf(.missingRecords, .corruptRecords), !hasUnlistedEntries {
             let followed = Set(partitions.filter { ![id, .none].contains($0.leader) }.map(\.name))
             if followed.isSuperset(of: named) { finding.severity = .warning }

@@ -105,7 +105,8 @@ extension NodeHealthData {
                 "cannot restore its lost producer snapshots, because \(cause). It rejects read_committed "
                 + "fetches and uploads no segments."
         }
-        // Wrong credentials are an error, because they need an operator and also fail every read of remote records.
+        // Report missing or rejected credentials with the severity `error`. Only an operator can fix them, and they
+        // also make every read of remote records fail.
         let lacksCredentials = ["access-denied", "missing-credentials"].contains(failure.cause)
         return HealthFinding(
             lacksCredentials && kind.severity == .warning ? .error : kind.severity, kind.check,

@@ -8,7 +8,8 @@ package enum FailureEvents {
     package enum Place: Hashable, Sendable {
         /// The event reports a failed connection. The event's field `listener` names the listener.
         case listener
-        /// The event reports a request that has waited for `stallTime`. The field `request` names the API.
+        /// The log event reports a request that has been waiting for at least `stallTime`. The event's field `request`
+        /// names the request's API.
         case request
         case task
         case configuration
@@ -19,9 +20,9 @@ package enum FailureEvents {
         case exit
     }
 
-    /// A request that has waited this long for the node counts as a failure. The time is shorter than the default
-    /// request timeout of clients. It is longer than a failover, and longer than the longest default interval between
-    /// two assignments of a group.
+    /// A request counts as failed if the node has not answered it within this time. The time is shorter than the
+    /// default request timeout of clients. It is longer than a failover takes. It is also longer than a group
+    /// coordinator waits by default between two partition assignments of a group.
     package static let stallTime = Duration.seconds(20)
 
     private static let table: KeyValuePairs<Place, String> = [
@@ -63,7 +64,7 @@ package enum FailureEvents {
         .exit: "cleanShutdownFailed logCloseFailed metadataDirectoryFailed metadataReplayFailed",
     ]
 
-    /// The classification of each log event in the table, by event name.
+    /// Maps the name of each log event in `table` to the event's failure category (`Place`).
     package static let places = Dictionary(
         uniqueKeysWithValues: table.flatMap { place, names in
             names.split(separator: " ").map { (String($0), place) }

@@ -57,15 +57,16 @@ package struct HealthReport: Sendable {
     }
 }
 
-/// The number of further failures of its in-sync replicas that a partition survives.
+/// The number of additional in-sync replicas that can fail before a partition rejects writes or loses records.
 package struct FailureTolerance: Hashable, Sendable {
     /// The number of additional in-sync replicas that can fail while the partition still accepts writes with
     /// `acks=all`.
     package let writes: Int
-    /// The number of additional in-sync replicas that can fail while a running replica still has all committed records.
+    /// The number of in-sync replicas that can still fail without a loss of committed records. At least one in-sync
+    /// replica must keep running.
     package let records: Int
 
-    /// Returns the minimum of this tolerance and `other`, computed separately for `writes` and `records`.
+    /// Combines this value with `other` by taking the smaller `writes` count and the smaller `records` count.
     fileprivate func lowered(to other: FailureTolerance) -> FailureTolerance {
         FailureTolerance(writes: min(writes, other.writes), records: min(records, other.records))
     }

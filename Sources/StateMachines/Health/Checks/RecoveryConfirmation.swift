@@ -1,15 +1,13 @@
 package import Model
 
-/// The state of a recovery of the metadata quorum that the operator has not confirmed yet (docs/design/quorum.md). The
-/// state lists the brokers that wait for the confirmation. It also lists the committed records that these brokers have
-/// moved out of their partition logs. The operator must review these records before confirming the recovery.
+/// The information that the operator must review before confirming a recovery of the metadata quorum
+/// (docs/design/quorum.md). It lists the brokers that wait for the confirmation. It also lists the committed records
+/// that these brokers have removed from their partition logs and kept on disk for the operator.
 package struct RecoveryConfirmation: Sendable {
     /// The brokers that have suspended all deletion of records until the operator confirms the quorum recovery.
     package private(set) var examined: Set<BrokerID> = []
-    /// Descriptions of the committed records that the brokers no longer serve, because the brokers have moved the
-    /// records out of their partition logs (set aside). The list covers the brokers that wait for the operator's
-    /// confirmation (`examined`). It also has an entry for each broker that has not finished listing its set-aside
-    /// records.
+    /// Descriptions of the committed records that the brokers in `examined` have moved out of their partition logs, and
+    /// therefore no longer serve. If a broker is still listing such records, an additional entry says so.
     package private(set) var unservedRecords: [String] = []
 
     package init(_ nodes: [NodeHealthData]) {

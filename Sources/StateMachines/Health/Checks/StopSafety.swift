@@ -24,19 +24,19 @@ package struct StopSafety: Sendable {
     private let stoppedLostNodes: Set<BrokerID>
     private let runningBrokers: Set<BrokerID>
 
-    /// Creates the rules for the observed state of a cluster.
+    /// Creates a checker that decides which nodes can be stopped safely, given the observed state of `cluster`.
     ///
     /// - Parameter caughtUpVoters: The voters that have caught up with the quorum leader since the check began.
-    /// - Parameter lostNodes: The nodes that will not return, according to the operator. The rules do not wait for
-    ///   these nodes.
+    /// - Parameter lostNodes: The nodes that the operator has declared permanently lost. The checker does not wait for
+    ///   these nodes to return.
     package init(
         _ cluster: ClusterHealthData, caughtUpVoters: Set<BrokerID> = [],
         lostNodes: Set<BrokerID> = []
     ) {
         (self.cluster, self.lostNodes) = (cluster, lostNodes)
         self.caughtUpVoters = caughtUpVoters.subtracting(lostNodes)
-        // A node that applies these rules for its readiness probe does not contact the other brokers. That node assumes
-        // that every unfenced broker is running.
+        // If `observingNode` is set, a node is checking the stop safety for its own readiness probe. That node does not
+        // contact the other brokers, so it assumes that every unfenced broker is running.
         let running = cluster.brokers.filter {
             !$0.isFenced && ($0.reachability == .reachable || cluster.observingNode != nil)
         }

@@ -92,8 +92,7 @@ public struct HealthFinding: Hashable, Sendable {
         self.init(severity, id: check, problem, evidence: evidence, remedies: remedies)
     }
 
-    /// Creates a finding with a single remedy. The finding is about a planned migration from Apache Kafka or Kafka
-    /// Connect.
+    /// Creates a finding about a planned migration from Apache Kafka or Kafka Connect, with a single remedy.
     package init(
         _ severity: Severity, _ check: String, _ problem: String, evidence: String, remedy: Remedy
     ) {
@@ -113,9 +112,9 @@ public struct HealthFinding: Hashable, Sendable {
         return finding
     }
 
-    /// Returns a copy of the finding that names the cluster's errors as a possible cause. The only remedy of the copy
-    /// is to fix the cluster's errors first. Use this method only if the finding reports an application that makes no
-    /// progress.
+    /// Returns a copy of this finding with an added note: errors in the cluster may have caused the problem. The copy
+    /// has only one remedy, which is to fix those errors first. Use this method only for a finding about an application
+    /// that makes no progress.
     package func attributedToCluster() -> HealthFinding {
         HealthFinding(
             severity, id: check,

@@ -16,8 +16,8 @@ extension Remedy {
             case .task, .configuration:
                 "correct the cause; the events \(failure.name) in the log of \(node) have the details"
             }
-        // Omit the remedy that the node has logged if its text mentions data loss. That remedy is a single string, so
-        // its safe actions cannot be separated from its actions that discard data.
+        // The node may have logged a remedy with the failure. Omit that remedy if it mentions data loss. The remedy is
+        // a single string, so its safe actions cannot be separated from the actions that discard data.
         let logged = failure.remedy.flatMap { $0.contains(lossLabel) ? nil : keepingData($0) }
         return (logged.map { [$0] } ?? []) + [keepingData(general)]
     }

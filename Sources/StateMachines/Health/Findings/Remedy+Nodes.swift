@@ -72,9 +72,10 @@ extension Remedy {
             + "or list more brokers in --bootstrap-server; \(quorumHint)"
     )
 
-    /// Returns the remedy for a tool that cannot reach any bootstrap server.
+    /// Returns the advice to print when a tool cannot reach any bootstrap server.
     ///
-    /// - Parameter wasAccepted: True if a server has accepted the connection, so that security settings may be wrong.
+    /// - Parameter wasAccepted: True if a server has accepted the connection. The advice then also mentions the
+    ///   broker's connection limits and the client's security settings.
     package static func reachServers(wasAccepted: Bool) -> Remedy {
         let security =
             "; a broker that has reached its limit of connections or open files closes new connections, and reports "

@@ -1,4 +1,4 @@
-/// The remedies that meet the requirements of the production checklist.
+/// The remedies that are suggested when a cluster does not meet a requirement of the `ProductionChecklist`.
 extension Remedy {
     static let encryptListeners = keepingData(
         "give each node a key store, and replace each plaintext listener with an SSL or SASL_SSL listener; "

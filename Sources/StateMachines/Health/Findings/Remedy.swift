@@ -13,7 +13,7 @@ package struct Remedy: Hashable, Sendable, CustomStringConvertible {
         (self.action, self.command, self.loss) = (action, command, loss)
     }
 
-    /// The words that start the text of a remedy that discards data.
+    /// The prefix of a remedy's `description` if the remedy discards data.
     static let lossLabel = "DATA LOSS"
 
     static func keepingData(_ action: String, run command: String? = nil) -> Remedy {

@@ -15,11 +15,11 @@ package enum NodeResponse: Sendable {
 /// metrics.
 package struct ClusterHealthData: Sendable {
     package var clusterID: String
-    /// The wall-clock time of the process that has collected this state.
+    /// The time at which this health data was collected, according to the wall clock of the collecting process.
     package var now: Timestamp
-    /// The node that has collected this state for its own metrics, or nil if a process outside the cluster has
-    /// collected the state. The collecting node does not report on other nodes, because each node reports its problems
-    /// in its own metrics. The exception is the quorum leader, which also reports on the voters.
+    /// The node that has collected this health data for its own metrics, or nil if a process outside the cluster has
+    /// collected the data. A node reports only its own problems in its metrics. The quorum leader is an exception,
+    /// because it also reports the problems of the voters.
     package var observingNode: BrokerID?
     /// The registered brokers, sorted by ID.
     package var brokers: [BrokerHealthData] = []
@@ -65,9 +65,10 @@ package struct ClusterHealthData: Sendable {
         }
     }
 
-    /// The brokers that are known not to respond to clients. If a request to a broker has merely timed out, the set
-    /// contains that broker only if the controller has fenced the broker, or if the broker has not fetched metadata for
-    /// a long time.
+    /// The brokers that are known not to respond to clients.
+    ///
+    /// A request timeout alone does not put a broker into this set. In addition, the broker must be fenced, or must
+    /// have stopped fetching metadata a long time ago.
     package var unresponsiveBrokers: Set<BrokerID> {
         let failed = brokers.filter { broker in
             switch broker.reachability {

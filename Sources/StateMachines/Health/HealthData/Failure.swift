@@ -6,7 +6,7 @@ package struct Failure: Hashable, Sendable {
     /// The kind of component that has failed.
     package enum Scope: String, Sendable {
         case listener, api
-        /// The writes to a partition.
+        /// A write to a partition has failed.
         case partition
         /// A background task.
         case task
@@ -36,8 +36,8 @@ package struct Failure: Hashable, Sendable {
     package var remedy: String?
     /// The client's host, if it is known.
     package var host: String?
-    /// The listener on which the failure occurred. If that listener still serves other clients, the failure does not
-    /// affect every client.
+    /// The name of the listener on which the failure occurred. If other clients still use this listener successfully,
+    /// the failure affects only some clients.
     package var listener: String?
     /// For a failed write, the log end offset of the partition. If this offset changes between two failures, other
     /// writes to the partition have succeeded in between.
@@ -58,9 +58,8 @@ extension ErrorCode {
         .topicAlreadyExists, .offsetMovedToTieredStorage, .throttlingQuotaExceeded,
     ]
 
-    /// Errors that do not count as failures. A client receives some of these errors while it waits for a topic or a
-    /// transaction. The remaining errors only reflect the state of a partition, and other health checks report that
-    /// state.
+    /// Errors that do not count as failures. Each error means either that the client is waiting for a topic or a
+    /// transaction, or that a partition is unavailable. Other health checks report unavailable partitions.
     private static let waitErrors: Set<ErrorCode> = [
         .unknownTopicOrPartition, .unknownTopicId, .unstableOffsetCommit, .leaderNotAvailable,
         .replicaNotAvailable,

@@ -31,9 +31,9 @@ package struct MirrorHealthData: Hashable, Sendable {
         package var topics: [Topic] = []
         /// The reason why the mirror's coordinator cannot reach the source cluster.
         package var sourceFailure: String?
-        /// The problems that stop the mirror from copying records, from failing over, or from advancing the offsets at
-        /// which a failover would end the logs (the cut). This list omits the failures of individual topics, which are
-        /// in `Topic.failure`.
+        /// The problems that prevent the mirror from copying records, from failing over, or from updating its failover
+        /// offsets. The failover offsets are the offsets at which a failover would truncate the logs. The failures of
+        /// individual topics are in `Topic.failure` instead.
         package var problems: [String] = []
         /// The topics that have failed over, and for which the former source cluster has records beyond the failover
         /// offsets.
@@ -66,7 +66,8 @@ package struct MirrorHealthData: Hashable, Sendable {
 }
 
 extension MirrorHealthData.Progress {
-    /// Summarizes the description that `martlet cluster-mirrors --describe` prints.
+    /// Creates the health data from the description of a mirror. `martlet cluster-mirrors --describe` prints the same
+    /// description.
     package init(_ mirror: ClusterMirrorResult.Mirror, sourceFailure: String?) {
         self.init(bootstrapServers: mirror.bootstrapServers)
         topics = mirror.topics.map { .init($0, isSourceReachable: sourceFailure == nil) }
@@ -163,8 +164,8 @@ extension MirrorHealthData {
 }
 
 extension MirrorHealthData.Topic {
-    /// The largest partition count that the parser accepts from a node. The limit bounds the lists of partitions in the
-    /// findings.
+    /// The largest partition count that the parser accepts in a node's report about a topic. A health check may list
+    /// every partition of the topic in its result, so the count must be limited.
     private static let partitionCountMax: Int64 = 1_000_000
 
     fileprivate init?(_ json: JSONValue) {

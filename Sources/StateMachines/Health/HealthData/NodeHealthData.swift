@@ -40,8 +40,8 @@ package struct NodeHealthData: Hashable, Sendable {
         package let broker: BrokerID
         /// The log directory whose disk is slow, or nil if the network link to the broker is slow.
         package let path: String?
-        /// The time that the replicas behind the slow disk or link need to acknowledge records. For comparison,
-        /// `reference` is the time that the other replicas need.
+        /// The time that the replicas take to acknowledge records if they use the slow disk or network link. For
+        /// comparison, `reference` is the time that the other replicas take.
         package let latency: Duration
         package let reference: Duration
 
@@ -63,7 +63,8 @@ package struct NodeHealthData: Hashable, Sendable {
     /// The time for which the node has been running. The default of one hour applies if the uptime is unknown, so that
     /// such a node does not count as recently started.
     package var uptime = Duration.hours(1)
-    /// The stalled disk or the blocked event loop that keeps the node from working, or nil.
+    /// A description of the stalled disk or blocked event loop that keeps the node from working. Nil if nothing is
+    /// stalled.
     package var stall: String?
     package var unreachablePeers: [UnreachablePeer] = []
     /// The values of the configs in `BrokerHealthData.replicaSettingNames`. Empty for a dedicated controller.
@@ -72,7 +73,8 @@ package struct NodeHealthData: Hashable, Sendable {
     /// The total size in bytes of the logs in all of the node's directories. The size is not kept per directory,
     /// because several directories can share a file system.
     package var logBytes: Int64 = 0
-    /// The time since the node has received a request for its metrics, or nil if it has received none since its start.
+    /// The time since the latest request for the node's metrics. Nil if the node has received no such request since it
+    /// started.
     package var scrapeAge: Duration?
     package var certificates: [Certificate] = []
     /// The reason why connections to the broker's advertised address fail. The value is set only as long as no client
@@ -187,9 +189,10 @@ package struct FailingService: Hashable, Sendable {
     package let cause: String
 }
 
-/// One line of the summary in which a node reports its affected records (docs/design/replication.md). These records are
-/// lost, missing or corrupt, or the node has moved them out of a partition log instead of deleting them (set aside).
-/// Each line combines all cases that have the same `impact`, and `entries` is the number of these cases.
+/// One line of a node's report on records that are lost, missing, corrupt or set aside (docs/design/replication.md).
+/// Records are *set aside* when the node moves them out of a partition log instead of deleting them.
+///
+/// The report has one line for each category (`impact`). `entries` is the number of incidents in that category.
 package struct SetAsideSummary: Hashable, Sendable {
     /// The category of the affected records: `committed`, `possibly-committed`, `no-loss`, `lost`, `missing`, `corrupt`
     /// or `unconfirmed`.
@@ -219,16 +222,18 @@ package struct SetAsideSummary: Hashable, Sendable {
 
     var line: String { "\(impact)\t\(entries)\t\(bytes)\t\(examples)" }
 
-    /// The partitions that appear in `examples`. The list can be incomplete, because `examples` describes only the
-    /// first few of the cases that this summary line combines.
+    /// The partitions that `examples` names. More partitions may be affected, because `examples` describes only the
+    /// oldest entries.
     var partitions: [TopicPartition] {
         examples.split(separator: ",").compactMap { example in
             example.split(separator: " ").first.flatMap { TopicPartition(parsing: String($0)) }
         }
     }
 
-    /// True if this summary line reports that the broker has suspended all deletion of records until the operator
-    /// confirms a quorum recovery (docs/design/quorum.md). In such a line, `entries` is the number of log directories
-    /// that the broker has not scanned yet.
+    /// True if this entry of the node's health summary reports that the broker has suspended all deletion of records.
+    /// The deletion resumes when the operator confirms the quorum recovery (docs/design/quorum.md).
+    ///
+    /// If this value is true, `entries` has a special meaning: it is the number of log directories that the broker has
+    /// not scanned yet.
     var reportsDeletionHold: Bool { impact == "unconfirmed" }
 }

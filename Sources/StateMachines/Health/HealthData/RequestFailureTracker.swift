@@ -15,8 +15,8 @@ package struct RequestFailureTracker: Sendable {
     static let coordinatorGapMax = Duration.seconds(3)
     /// How long a series of failures is still reported after its latest failure.
     static let reportedAgeMax = Duration.seconds(3)
-    /// The maximum number of series of failures that are tracked at the same time. Failures in further partitions are
-    /// ignored.
+    /// The maximum number of entries in `streaks`, which tracks the repeated failures of each operation on each
+    /// partition. At this limit, failures that would need a new entry are ignored.
     static let streaksMax = 1_000
 
     /// A client counts as blocked if a quota throttles it for at least this time. The value equals the default request

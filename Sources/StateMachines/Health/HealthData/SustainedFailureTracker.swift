@@ -1,7 +1,7 @@
 package import Model
 
-/// A series of failures of one listener, API, partition or background task. The failures are frequent enough, and have
-/// lasted long enough, for the health checks to report them.
+/// A series of failures of one listener, API, partition or background task. The health checks report the series,
+/// because the failures are frequent and have continued for a long time.
 package struct SustainedFailure: Hashable, Sendable {
     package let scope: Failure.Scope
     package let name: String
@@ -16,9 +16,11 @@ package struct SustainedFailure: Hashable, Sendable {
 /// The state machine that decides which of a node's failures have lasted long enough to be reported, whatever their
 /// cause (decision 0518).
 ///
-/// Recurring failures with the same scope, name and origin form a *streak*. The tracker reports a streak only if its
-/// failures make up a minimum share of all attempts, such as connections or requests. That share depends on the origin,
-/// which is the party that is probably at fault. The tracker counts attempts only for the components that have a
+/// A *streak* is a series of failures of the same component, such as one listener or one API. The failures of a streak
+/// also have the same *origin*, which is the party that is probably at fault.
+///
+/// The tracker reports a streak only if a minimum share of the component's connections, requests or other attempts
+/// fails. That minimum depends on the origin. The tracker counts a component's attempts only while the component has a
 /// streak.
 package struct SustainedFailureTracker: Sendable {
     /// How long a series of failures must last before it is reported. A normal failover takes less time. The series
@@ -28,8 +30,8 @@ package struct SustainedFailureTracker: Sendable {
     /// A listener, an API or a partition counts as failing almost completely if at least this share of the attempts
     /// fails.
     static let totalShare = 0.9
-    /// If at least this many distinct client hosts have the same failure, the tracker no longer attributes the failure
-    /// to a single client.
+    /// The number of distinct client hosts that must have the same failure before the failure counts as widespread. The
+    /// tracker can report a widespread failure even if the listener still serves other clients.
     static let hostsMin = 3
     /// How long a listener counts as serving clients after its latest Produce or Fetch request.
     static let servingTime = Duration.seconds(10)
@@ -52,9 +54,8 @@ package struct SustainedFailureTracker: Sendable {
         var count = 0
         var hosts: Set<String> = []
         var share: RecentShare
-        /// The number of failed requests that no call of `recordRequests` has counted yet. `recordRequests` receives
-        /// the number of all completed requests, including the failed requests. It subtracts this value, so that the
-        /// failed requests do not also count as successes.
+        /// The number of failed requests that `recordRequests` still has to subtract from the request totals that it
+        /// receives. These totals include the failed requests, which must not count as successes.
         var uncountedRequests = 0
     }
 
@@ -118,7 +119,8 @@ package struct SustainedFailureTracker: Sendable {
         }
     }
 
-    /// Returns the sustained failures that are still in progress, sorted by scope and name.
+    /// Returns the ongoing failures that are frequent enough, and have lasted long enough, to be reported. The result
+    /// is sorted by scope and name.
     package func sustainedFailures(at now: Instant) -> [SustainedFailure] {
         streaks.values.flatMap(\.values).sorted { $0.sortKey < $1.sortKey }.compactMap { streak in
             let failure = streak.failure
@@ -150,7 +152,8 @@ extension SustainedFailureTracker.Streak {
         (failure.scope.rawValue, failure.name, failure.origin.rawValue)
     }
 
-    /// Returns true if the latest failure is so recent that this series of failures counts as ongoing.
+    /// Returns true if this streak of repeated failures is still ongoing, which means that its latest failure is recent
+    /// enough.
     fileprivate func isCurrent(at now: Instant) -> Bool {
         switch failure.scope {
         // librdkafka waits for up to 15 s before it reconnects, so the failures of one client can be that far apart.
@@ -168,8 +171,9 @@ extension SustainedFailureTracker.Streak {
         }
     }
 
-    /// True if the failures are frequent enough, and have lasted long enough, to be reported. A failure that the node
-    /// itself has caused is reported immediately, unless the failure is a failed connection.
+    /// True if this series of failures must be reported. Normally, the failures must be frequent enough and must have
+    /// lasted long enough. If the node itself is at fault, a single failure is enough. That exception does not apply to
+    /// failed connections to a listener.
     fileprivate var isSustained: Bool {
         if failure.origin == .node, failure.scope != .listener { return true }
         return hasRequiredShare && count >= SustainedFailureTracker.countMin
@@ -177,7 +181,7 @@ extension SustainedFailureTracker.Streak {
     }
 }
 
-/// The share of failures among the recent attempts. The weight of a count decays with its age.
+/// The fraction of the recent attempts that have failed. Older attempts have less weight than newer attempts.
 private struct RecentShare {
     /// The time constant, in milliseconds, with which the older counts of failures and successes lose their weight.
     private static let decayMilliseconds = 5_000.0

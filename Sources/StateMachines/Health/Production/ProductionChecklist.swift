@@ -6,7 +6,8 @@ internal import Model
 /// A requirement is met only if every node was observed to meet it. If any node violates the requirement, its state is
 /// `missing`. Otherwise, if a node could not be observed, its state is `unverified`.
 package struct ProductionChecklist {
-    /// The number of replicas, and of racks, with which a cluster keeps accepting writes after one of them has failed.
+    /// The minimum number of replicas, and also the minimum number of racks. With this number, a cluster keeps
+    /// accepting writes after one replica or one rack has failed.
     private static let replicasMin = 3
     /// The maximum age of the backup's newest restore point. The alert `MartletBackupBehind` has the same limit.
     private static let restorePointAgeMax = Duration.minutes(5)
@@ -71,10 +72,11 @@ package struct ProductionChecklist {
         }
     }
 
-    /// Applies `examine` to the configs of each broker, and collects the violations that the function returns.
+    /// Checks one production requirement against the configs of each broker. `examine` receives a broker's configs, and
+    /// returns the violations of the requirement.
     ///
-    /// - Parameter appliesToControllers: True if the requirement also depends on the configs of dedicated controllers,
-    ///   which a broker cannot describe.
+    /// - Parameter appliesToControllers: True if the requirement also applies to dedicated controllers. A broker cannot
+    ///   describe the configs of these controllers, so the result for each dedicated controller is unknown.
     private func examineConfigs(
         appliesToControllers: Bool = false, _ examine: ([String: String]) -> [String]
     ) -> Evidence {

@@ -46,7 +46,7 @@ struct ListenerSecurity {
         self.name = name
         let mapping = Self.elements(of: configs["listener.security.protocol.map"]?.uppercased())
             .first { $0.hasPrefix(name + ":") }
-        // As in Kafka, a controller listener that the map does not contain uses PLAINTEXT.
+        // As in Kafka, a controller listener uses PLAINTEXT if `listener.security.protocol.map` does not list it.
         securityProtocol = mapping.map { String($0.dropFirst(name.count + 1)) } ?? "PLAINTEXT"
         clientAuthentication =
             configs["listener.name.\(name.lowercased()).ssl.client.auth"]

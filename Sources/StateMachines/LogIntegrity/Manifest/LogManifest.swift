@@ -10,12 +10,14 @@ public import Model
 /// syncs the manifest. A crash can therefore leave a log with more data than its manifest claims, but never with less.
 public struct LogManifest: Hashable, Sendable {
     public var head: ManifestHead
-    /// The older spans (runs of batches), which the manifest file stores outside its fixed-size head. The array can
-    /// also contain spans whose batches have since been deleted or truncated. `head.body.claimed` has the indexes of
-    /// the spans that the log must still contain.
+    /// The older entries of the manifest. Each entry (`LogSpan`) describes a run of batches in one segment. The newest
+    /// entries are in `head` instead.
+    ///
+    /// Some entries can be outdated, because their batches have since been deleted or truncated. Only the entries whose
+    /// indexes are in the range `head.body.claimed` are still valid.
     public private(set) var body: [LogSpan] = []
 
-    /// Creates the manifest of an empty log that starts at `segment`.
+    /// Creates the manifest of an empty log. `segment` is the base offset of the log's first segment.
     public init(logID: LogIdentity, startingAt segment: Offset) {
         head = ManifestHead(logID: logID, startingAt: segment)
     }
@@ -30,22 +32,24 @@ public struct LogManifest: Hashable, Sendable {
             if Self.areOrdered(spans) { return }
         }
         dropBody()
-        // A span (run of batches) stores only its end, and starts where the previous span ends. The span before the
-        // head's first span may have been in the discarded body. The head's first span would then wrongly seem to begin
-        // at the start of its segment, so mark that span as unverified.
+        // Each manifest entry (span) stores only its end, and starts where the previous entry ends. The older entries
+        // were just discarded, so the start of the first remaining entry is unknown. Mark that entry as unverified,
+        // because it could wrongly seem to begin at the start of its segment.
         if head.recentSpans[0].end.position > 0 { self.head.recentSpans[0].kind = .unverified }
     }
 
     /// The runs of batches that the log must contain according to this manifest, in ascending order.
     public var spans: [LogSpan] { body[head.body.claimed] + head.recentSpans }
 
-    /// The manifest's body lists the log's older spans (runs of batches). This value is the end of the last of these
-    /// spans that the log must still contain, or nil if the body has no such span.
+    /// The end of the last run of batches that the manifest's body requires the log to contain, or nil if the body
+    /// requires no batches. The body is the part of the manifest file that lists the log's older batches.
     public var bodyEnd: LogPoint? { body[head.body.claimed].last?.end }
 
-    /// Records in the manifest that the log is synced up to the end of the span (run of batches) `last`. That end may
-    /// be below the end that the manifest has recorded before. If the manifest's fixed-size head has no space for all
-    /// new spans, the manifest records an earlier end until the manifest's body is rewritten.
+    /// Records in the manifest that the log is synced up to the end of `last`, which is a span (a run of batches). This
+    /// call may also lower the recorded position.
+    ///
+    /// The new spans go into the fixed-size head of the manifest file. If they do not all fit, the manifest omits the
+    /// newest spans until the rest of the file (the body) is rewritten.
     ///
     /// - Parameter earlier: Returns the log's spans that end after the given point and before the end of `last`.
     public mutating func claim(upTo last: LogSpan, earlier: (_ after: LogPoint?) -> [LogSpan]) {
@@ -57,31 +61,36 @@ public struct LogManifest: Hashable, Sendable {
         head.unlistedEnd = max(head.unlistedEnd, last.end.offset)
     }
 
-    /// Removes the segments below the base offset `segment` from the list of segments that the log must contain. This
-    /// method changes only the list in the manifest's body. Call `claim` afterwards to update the list in the
-    /// manifest's head.
+    /// Records that the log no longer has to contain the segments whose base offset is below `segment`.
+    ///
+    /// The manifest has two parts, a head and a body. This method updates only the body. Call `claim` afterwards to
+    /// update the head.
     public mutating func withdraw(below segment: Offset) {
         let claimed = head.body.claimed
         let count = body[claimed].prefix { $0.end.segment < segment }.count
         head.body.claimed = claimed.lowerBound + count..<claimed.upperBound
     }
 
-    /// Removes spans (runs of batches) from the end of the manifest's body, and stops at the first span for which
-    /// `isRemoved` returns false. Call `claim` afterwards to update the manifest's head.
+    /// Removes spans (runs of batches) from the end of the manifest's body, until `isRemoved` returns false for a span.
+    ///
+    /// The manifest lists the log's older spans in its body, and the newer spans in its head. Call `claim` afterwards
+    /// to update the head.
     public mutating func removeBodySpans(where isRemoved: (LogSpan) -> Bool) {
         while let last = body[head.body.claimed].last, isRemoved(last) {
             head.body.claimed = head.body.claimed.dropLast()
         }
     }
 
-    /// Replaces the manifest's body, which lists the log's older spans (runs of batches). The new body must already be
-    /// durable. Call `claim` afterwards to update the newer spans, which the manifest's head lists.
+    /// Replaces the manifest's body with `spans`, which must already be durable.
+    ///
+    /// A span is a run of batches. The manifest lists the log's older spans in its body, and the newer spans in its
+    /// head. Call `claim` afterwards to update the head.
     public mutating func replaceBody(_ spans: [LogSpan], at reference: ManifestHead.BodyReference) {
         (body, head.body) = (spans, reference)
     }
 
-    /// Discards the manifest's body, which lists the log's older spans (runs of batches). Call `claim` afterwards to
-    /// update the newer spans, which the manifest's head lists.
+    /// Discards the manifest's body. The manifest has two parts: the body describes the log's older batches, and the
+    /// head describes the newer batches. Call `claim` afterwards to update the head.
     public mutating func dropBody() { replaceBody([], at: ManifestHead.BodyReference()) }
 
     /// Returns true if the positions and the offsets of the spans ascend.

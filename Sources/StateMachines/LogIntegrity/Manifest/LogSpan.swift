@@ -163,8 +163,7 @@ public struct SegmentSpans: Hashable, Sendable {
         }
     }
 
-    /// Adds the batches between the end of the segment's last span (run of batches) and `point`, and marks these
-    /// batches as not yet verified.
+    /// Extends this description of the segment up to `point`, and marks the newly covered batches as not yet verified.
     public mutating func appendUnverified(upTo point: LogPoint) {
         if point.position > end.position { add(.unverified, upTo: point) }
     }
@@ -174,11 +173,11 @@ public struct SegmentSpans: Hashable, Sendable {
         all.append(LogSpan(kind, end: point))
     }
 
-    /// Truncates the segment's spans (runs of batches) at `point`. The caller must then call `setAborted` to recompute
-    /// the hashes of the aborted transactions.
+    /// Truncates this list of spans at `point`. A span describes a run of batches in the segment. Afterwards, the
+    /// caller must call `setAborted`, which recomputes each span's hash of its aborted transactions.
     ///
-    /// - Parameter removedDigest: The sum of the hashes (`LogSpan.digest(of:)`) of the batches that are removed from
-    ///   the span that contains `point`. If the value is nil and that span has offset gaps, the rest of the span is
+    /// - Parameter removedDigest: Used only if `point` is inside a span with offset gaps. The value is the sum of the
+    ///   hashes (`LogSpan.digest(of:)`) of the batches that this span loses. If the value is nil, the shortened span is
     ///   marked as `unverified`.
     public mutating func truncate(to point: LogPoint, removedDigest: UInt64?) {
         guard let span = span(at: point.position) else { return }

@@ -1,7 +1,8 @@
 public import Bytes
 internal import Model
 
-/// The binary encoding of a log manifest's head. All integers are big-endian, and an absent offset is -1.
+/// The binary encoding of `ManifestHead`, which is the fixed-size first part of a log's manifest file. All integers are
+/// big-endian, and an absent offset is encoded as -1.
 extension ManifestHead {
     /// The format version. A log whose manifest has another version is not opened.
     private static let version: Int8 = 0
@@ -91,9 +92,10 @@ extension ManifestHead.BodyReference {
         claimed = first..<end
     }
 
-    /// Encodes `spans` (runs of batches) as the body of a log manifest. Returns the encoded bytes and a
-    /// `BodyReference`, which states that the log must contain all these spans. The `position` of the reference, which
-    /// is the body's position in the manifest file, is left at zero.
+    /// Encodes `spans` (runs of record batches) as the body of a log's manifest file.
+    ///
+    /// - Returns: The encoded bytes, and a reference that describes these bytes. The reference marks all spans as
+    ///   valid. Its `position`, which is the body's position in the file, is left at zero.
     public static func encode(_ spans: [LogSpan]) -> (reference: Self, bytes: SharedBytes) {
         var writer = ByteWriter(capacity: spans.count * LogSpan.encodedSize)
         for span in spans { span.encode(to: &writer) }

@@ -12,13 +12,14 @@ public struct ManifestHead: Hashable, Sendable {
         public var position = 0
         public var spanCount = 0
         public var checksum: UInt32 = 0
-        /// The manifest's body is a list of spans (runs of batches). This range has the indexes of the spans that the
-        /// log must still contain. The spans outside the range describe batches that have been deleted or truncated.
+        /// The indexes of the entries in the manifest's body that are still valid. Each entry describes a run of
+        /// batches that the log is required to contain. The entries outside this range describe batches that have since
+        /// been deleted or truncated.
         public var claimed = 0..<0
 
         public init() {}
 
-        /// The byte range of the body in the manifest file.
+        /// The byte range in which the manifest file stores its body (the list of the log's older batches).
         public var bytes: Range<Int> { position..<position + spanCount * LogSpan.encodedSize }
     }
 
@@ -28,9 +29,10 @@ public struct ManifestHead: Hashable, Sendable {
     public var generation: Int64 = 0 {
         didSet { lastSyncedSegment = .zero }
     }
-    /// The base offset of the newest segment that has been synced, at least in part, after the log's latest truncation.
-    /// This segment can be later than the segment of `syncedPoint`, because `syncedPoint` lags behind if the manifest's
-    /// head has no space to list all newly synced batches.
+    /// The base offset of the newest segment that has been at least partly synced since the log's latest truncation.
+    ///
+    /// `syncedPoint` can still be in an earlier segment. That happens if `ManifestHead` has no space left to list all
+    /// newly synced batches.
     public var lastSyncedSegment = Offset.zero
     /// The earliest offset that consumers may read.
     public var startOffset = Offset.zero
@@ -41,11 +43,12 @@ public struct ManifestHead: Hashable, Sendable {
     /// True if the log may have been truncated after its recovery point was checkpointed. The checkpointed recovery
     /// point is then outdated, and does not prove that any record is durable.
     public var isRecoveryPointStale = false
-    /// True if the log may lack tombstones or transaction markers that the leader's compaction had already removed.
+    /// True if this replica must replace its log with a new copy of the leader's log. This replica may have missed
+    /// tombstones or transaction markers, because the leader's compaction removed them before this replica could fetch
+    /// them.
     public var needsRebuild = false
-    /// True if this log is a new copy of the leader's log that replaces the replica's previous log (a rebuild). The
-    /// broker must then keep the previous log's files outside the partition (set aside) instead of deleting them. In
-    /// contrast, a move between log directories deletes the previous log.
+    /// True if this log was rebuilt, which means that it was copied from the leader to replace the replica's previous
+    /// log. The broker must then keep the previous log's files for an operator instead of deleting them.
     public var isRebuilt = false
     /// The end offset of the last appended batch that follows an offset gap, or zero if there is no such batch. The log
     /// sets this value before it writes such a batch. Recovery can then accept the gap as valid even if the manifest
@@ -54,8 +57,8 @@ public struct ManifestHead: Hashable, Sendable {
     /// The offset below which recovery accepts every offset gap as valid, even if the manifest does not list the
     /// batches around the gap.
     public var unlistedEnd = Offset.zero
-    /// The offset range whose segments a compaction or a repair may have replaced. Recovery does not compare these
-    /// segments with the manifest.
+    /// The offset range in which a compaction or a repair has begun to replace segments. The manifest may still
+    /// describe the old segments, so recovery does not compare the segments in this range with the manifest.
     public var swapRange: Range<Offset>?
     /// The offset range with gaps between segments that recovery had to accept without a manifest. Each gap may come
     /// from compaction or from a lost segment. The value becomes nil once a comparison with another replica has shown

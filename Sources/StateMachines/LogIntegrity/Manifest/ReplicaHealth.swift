@@ -3,7 +3,7 @@ public import Model
 /// The description of the records that a replica's log has lost. Elections, fetches, repairs, compaction, tiering and
 /// the health reports all use this value.
 public struct ReplicaHealth: Hashable, Sendable {
-    /// The evidence that a log may lack acknowledged records at its end. The manifest stores this evidence until the
+    /// A possible loss of acknowledged records at the end of a log. The log's manifest file stores this value until the
     /// replica has caught up with its leader or has become the leader.
     public struct Loss: Hashable, Sendable {
         /// The highest log end offset that the log is known to have had before it lost records.
@@ -40,26 +40,26 @@ public struct ReplicaHealth: Hashable, Sendable {
         case damage
         /// The log has readable records that may differ from the leader's records. See `Loss.unreliableOffset`.
         case unreliableRecords
-        /// The log may lack tombstones or transaction markers that the leader's compaction had already removed.
+        /// The leader's compaction may have removed tombstones or transaction markers before this follower copied them.
         case missedCompaction
     }
 
-    /// The evidence that records are missing at the end of the log, or nil if the log has every record that this
-    /// replica has acknowledged.
+    /// Describes why the log may have lost records at its end, and which end offset the log had before. Nil if the log
+    /// has every record that this replica has acknowledged.
     public var loss: Loss?
     /// The offset ranges of the lost segments and the corrupt batches that log recovery has found and left in place, in
     /// ascending order. Ranges below the log start offset are omitted.
     public var damagedRanges: [DamagedRange]
-    /// The offset ranges that the log scrubber, a background task, is checking or repairing. The list has the corrupt
-    /// ranges that reads or the scrubber have found. It also has each of the `damagedRanges` whose repair has begun.
-    /// Ranges below the log start offset are omitted.
+    /// The corrupt offset ranges that the log scrubber, a background task, is checking or repairing. A range enters
+    /// this list when a read or the scrubber finds it. A range from `damagedRanges` enters this list when its repair
+    /// begins. Ranges below the log start offset are omitted.
     public var corruptRanges: [CorruptRange]
     /// The offset gaps between segments that recovery could not verify because the log had no manifest, in ascending
     /// order. Each gap may be a lost segment. Only a comparison with another replica can show that no records were lost
     /// in the gap.
     public var unconfirmedGaps: [Range<Offset>]
-    /// True if this replica may lack tombstones or transaction markers, because the leader's compaction had removed
-    /// records before this replica fetched them.
+    /// True if this replica may lack tombstones or transaction markers. That can happen if the leader compacted a part
+    /// of its log before this replica had copied that part.
     public var hasMissedCompaction = false
     /// True if the damage must be repaired by copying the whole log from the leader again. The log scrubber makes this
     /// decision, and the decision applies only to the current leader epoch.
@@ -85,8 +85,9 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// The damaged ranges whose segment files were lost.
     public var missingRanges: [DamagedRange] { damagedRanges.filter { $0.cause == .missing } }
 
-    /// The offset below which the records and the outcomes of their transactions are intact, or nil if no damage is
-    /// known or suspected. Compaction and uploads to tiered storage must not pass this offset.
+    /// The offset below which the log is intact, or nil if no damage is known or suspected. Below this offset, no
+    /// record is damaged, and no damage hides whether a transaction was committed or aborted. Compaction and uploads to
+    /// tiered storage must not pass this offset.
     public var intactEnd: Offset? {
         let known = damagedRanges.map(\.firstUndecidedOffset) + corruptRanges.map(\.from)
         return (known + unconfirmedGaps.map(\.lowerBound)).min()
@@ -123,11 +124,10 @@ public struct ReplicaHealth: Hashable, Sendable {
 
     /// Returns the first damaged offset range at which a read from `offset` must stop.
     ///
-    /// - Parameter isReadCommitted: True for a `read_committed` consumer. Such a read must stop earlier, at the first
-    ///   record of any transaction whose commit or abort marker may be in a damaged range. If one of the
-    ///   `unconfirmedGaps` blocks such a read, all records before that gap are unreadable too.
+    /// - Parameter isReadCommitted: True for a `read_committed` consumer. Such a consumer must stop earlier, at the
+    ///   first record of any transaction whose commit or abort marker may be in a damaged range.
     /// - Parameter stopsAtGaps: True if the read must also stop at the `unconfirmedGaps`, which are offset gaps that
-    ///   may be lost segments.
+    ///   may be lost segments. For a `read_committed` consumer, the unreadable range of such a gap starts at offset 0.
     public func firstUnreadableRange(from offset: Offset, isReadCommitted: Bool, stopsAtGaps: Bool)
         -> CorruptRange?
     {
@@ -158,8 +158,9 @@ public struct DamagedRange: Hashable, Sendable {
     public let cause: Cause
     /// The damaged offsets. The log start offset may lie within them.
     public let offsets: Range<Offset>
-    /// The first offset of the oldest transaction whose commit or abort marker may be in the damaged range. Without
-    /// such a transaction, the value is the first damaged offset. `read_committed` consumers must stop at this offset.
+    /// The offset at which `read_committed` consumers must stop. The damaged range may contain commit or abort markers,
+    /// so the outcome of some transactions may be unknown. The value is the first offset of the oldest such
+    /// transaction. If there is no such transaction, the value is the first damaged offset.
     public let firstUndecidedOffset: Offset
 
     public init(_ cause: Cause, offsets: Range<Offset>, firstUndecidedOffset: Offset) {

@@ -20,11 +20,11 @@ public struct EpochNeighbors: Sendable {
     private let following: [LeaderEpoch]
     private let checkpointed: LeaderEpoch?
 
-    /// Creates the context for assessing one batch's leader epoch.
+    /// Stores the leader epochs with which `verdict(on:)` compares the leader epoch of one batch.
     ///
     /// - Parameter previous: The epoch of the preceding batch, or nil if that batch was not read.
-    /// - Parameter following: The epochs of the next two batches, as far as the segment has them.
-    /// - Parameter checkpointed: The epoch that the leader epoch checkpoint has for the batch. The checkpoint may be
+    /// - Parameter following: The epochs of the next two batches. The array is shorter if the segment ends earlier.
+    /// - Parameter checkpointed: The batch's epoch according to the leader epoch checkpoint. The checkpoint may be
     ///   outdated and has no checksum, so it is used only to decide between two batches that contradict each other.
     public init(previous: LeaderEpoch?, following: [LeaderEpoch], checkpointed: LeaderEpoch?) {
         self.previous = previous
@@ -32,7 +32,10 @@ public struct EpochNeighbors: Sendable {
         self.checkpointed = checkpointed
     }
 
-    /// Assesses the `epoch` in the header of the batch.
+    /// Decides whether a batch's leader epoch is plausible, corrupt or stale, by comparing it with the epochs of the
+    /// neighboring batches.
+    ///
+    /// - Parameter epoch: The leader epoch in the batch's header.
     public func verdict(on epoch: LeaderEpoch) -> Verdict {
         let next = following.first
         if let previous, epoch < previous {

@@ -74,11 +74,11 @@ public struct SegmentExamination: Hashable, Sendable {
     public let isTrusted: Bool
     /// The offset from which recovery must read and verify the segment's batches.
     public let scanStart: Offset
-    /// The offset up to which offset gaps are valid in the part of the segment that the manifest does not list. In that
-    /// part, recovery accepts a gap only if the batch after the gap ends at or below this offset.
+    /// The limit for offset gaps between batches that the log's manifest file does not list. Recovery accepts such a
+    /// gap only if the batch after the gap ends at or below this offset.
     public let gapEnd: Offset
-    /// The offset below which a completed sync has made the batches durable. Later batches may exist only in the page
-    /// cache.
+    /// The offset below which all batches of the log are known to have been synced to disk. Later batches may exist
+    /// only in the page cache, so recovery writes them again.
     public let provenEnd: Offset
     /// The offset below which the batches are known to have been durable. Invalid bytes below this offset are
     /// corruption, and cannot be a torn write.

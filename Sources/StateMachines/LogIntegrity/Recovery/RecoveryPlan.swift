@@ -28,8 +28,8 @@ public struct RecoveryPlan: Hashable, Sendable {
     /// True if recovery has found no lost records and no corrupt batches that remain in the log.
     public var isWhole: Bool { loss == nil && missing.isEmpty && damage.isEmpty }
 
-    /// Records an offset gap that may be a lost segment, by extending `unconfirmedOffsets` to the end of `gap`. The
-    /// gaps must be added in ascending order.
+    /// Records an offset gap that a lost segment file may have caused. The range `unconfirmedOffsets` is extended to
+    /// the end of `gap`, so the gaps must be added in ascending order.
     mutating func addUnconfirmed(_ gap: Range<Offset>) {
         unconfirmedOffsets = (unconfirmedOffsets ?? gap).lowerBound..<gap.upperBound
         branches.insert(.gapUnconfirmed)
@@ -51,7 +51,8 @@ public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
     /// A compaction or a repair was interrupted while it was replacing segments. Recovery therefore accepts the
     /// affected segments without comparing them with the manifest.
     case swapAdopted
-    /// The deletion of old segments was interrupted, so the log still has segments that the manifest no longer lists.
+    /// Recovery has found old segments that the manifest no longer lists. These segments still exist because their
+    /// deletion was interrupted.
     case leftoverAdopted
     /// The log may have been truncated after its recovery point was checkpointed. Recovery therefore ignores the
     /// checkpointed recovery point. It uses the manifest's synced offset instead, which is lower.

@@ -11,8 +11,8 @@ public struct RecoveryPlanner: Sendable {
     /// The non-empty runs of batches that the manifest lists, by the base offset of their segment. The segments that an
     /// interrupted compaction or repair may have replaced are omitted.
     private let claims: [Offset: [LogSpan]]
-    /// For each segment that the manifest lists, the offset range that the segment must cover, in ascending order. The
-    /// ranges include the offsets that the manifest already marks as lost.
+    /// The offset range that each segment must cover according to the manifest, which is the file that lists the log's
+    /// segments. The ranges are in ascending order. They include the offsets that the manifest already marks as lost.
     private let claimedRanges: [Range<Offset>]
     private let firstClaimedSegment: Offset
 
@@ -52,15 +52,15 @@ public struct RecoveryPlanner: Sendable {
         evidence.wasCleanShutdown && head.map { $0.syncedPoint.offset <= recoveryPoint } != false
     }
 
-    /// True if recovery treats lost bytes in the middle of the log as damage, even if a power failure could have caused
-    /// the loss. The value is true for a metadata log that has no manifest, because only the manifest shows which part
-    /// of that log was synced.
+    /// True if recovery treats missing bytes in the middle of the log as damage, even if they could be unsynced writes
+    /// that a power failure has lost. This applies to a metadata log without a manifest. Without the manifest, recovery
+    /// cannot tell which bytes were synced.
     private var distrustsHoles: Bool { head == nil && evidence.policy == .endAtAnyDamage }
 
     private func examineSegments() -> [SegmentExamination] {
         var files: [(base: Offset, size: Int?)] = evidence.files.map { ($0.baseOffset, $0.size) }
-        // An empty last segment may have no file. If the manifest lists such a segment and its file does not exist, add
-        // the segment to `files` without a size.
+        // It is valid for an empty last segment to have no file. If the manifest lists such a segment and the file does
+        // not exist, add the segment to `files` with a nil size.
         if let end = head?.syncedPoint, end == LogPoint(startOf: end.segment),
             !files.contains(where: { $0.base == end.segment })
         {
@@ -86,8 +86,8 @@ public struct RecoveryPlanner: Sendable {
         }
     }
 
-    /// Returns true if recovery accepts the segment with the base offset `base` although the manifest does not list the
-    /// segment. Offset gaps in such a segment may be valid.
+    /// Returns true if the manifest does not list the segment with the base offset `base`, but recovery accepts the
+    /// segment anyway. An offset gap in such a segment is not necessarily a sign of corruption.
     private func isAdopted(_ base: Offset) -> Bool {
         guard let head else { return true }
         guard !claimedRanges.contains(where: { $0.contains(base) }) else { return false }
@@ -104,13 +104,15 @@ public struct RecoveryPlanner: Sendable {
 
     // MARK: Planning
 
-    /// Returns the offset below which the log loader must remove all segments before it calls `plan`, or nil if no
-    /// segment must be removed. Call this method only if the manifest's body, which lists the older segments, is valid.
+    /// Returns the offset below which the log loader must remove all segments before it calls `plan`. Returns nil if no
+    /// segment must be removed.
     ///
     /// After a crash, old segments that the log had already deleted can reappear. The manifest no longer lists these
-    /// segments. They may never have been synced, so recovery keeps them only if they are complete.
+    /// segments. The segments may never have been synced, so recovery keeps them only if they are complete.
     ///
-    /// - Parameter scans: The result of each of the `examinations`.
+    /// Call this method only if the manifest's list of older segments (the manifest body) is valid.
+    ///
+    /// - Parameter scans: The result of scanning each segment, in the same order as `examinations`.
     public func endOfIncompleteLeftovers(_ scans: [SegmentScan]) -> Offset? {
         let end = firstClaimedSegment
         guard let head, head.isTiered || end <= head.startOffset,
@@ -126,7 +128,7 @@ public struct RecoveryPlanner: Sendable {
 
     /// Returns the changes that recovery must make to the log.
     ///
-    /// - Parameter scans: The result of each of the `examinations`.
+    /// - Parameter scans: The result of scanning each segment, in the same order as `examinations`.
     public func plan(_ scans: [SegmentScan]) -> RecoveryPlan {
         precondition(scans.count == examinations.count, "every segment must have been examined")
         var plan = RecoveryPlan()
@@ -181,8 +183,8 @@ public struct RecoveryPlanner: Sendable {
     /// lost manifest. A leader election must not prefer such a log to the logs of the other replicas.
     private func doubts(about plan: RecoveryPlan) -> [RecoveryBranch] {
         guard let head else {
-            // Without a manifest, the log start offset comes from the checkpoint file, which may be outdated unless the
-            // shutdown was clean.
+            // The log has no manifest file, so the log start offset comes from the checkpoint file. After an unclean
+            // shutdown, that offset may be outdated.
             let isSuspect = !evidence.wasCleanShutdown || plan.unconfirmedOffsets != nil
             return evidence.isManifestLost && isSuspect ? [.manifestLost] : []
         }
@@ -217,9 +219,10 @@ public struct RecoveryPlanner: Sendable {
             return
         }
         if first.fileSize == nil || evidence.policy == .endAtAnyDamage {
-            // If no segment file remains, truncate the log at the first lost offset. If only the first segments of a
-            // metadata log are missing, recovery takes no action, because Raft itself detects a gap between the
-            // metadata snapshot and the log.
+            // There are two cases:
+            // - All segment files are missing. Truncate the log at the first lost offset.
+            // - The log is a metadata log, and only its first segments are missing. Do nothing, because Raft itself
+            //   detects a gap between the metadata snapshot and the log.
             if first.fileSize == nil {
                 truncate(at: LogPoint(startOf: lost), .missingRangeCut, &plan)
             }
@@ -265,8 +268,9 @@ public struct RecoveryPlanner: Sendable {
             plan.branches.insert(.missingRangeKept)
         } else if !gap.isEmpty {
             plan.branches.insert(.segmentGapAccepted)
-            // If the manifest's body is damaged, the manifest lists none of the older segments. A gap between those
-            // segments may then be a lost segment, and must be checked against another replica.
+            // The manifest normally shows whether an offset gap between two segments is valid. If the manifest's list
+            // of older segments is damaged, a gap between those segments may mean that a segment was lost. Mark such a
+            // gap as unconfirmed, so that it is later compared with another replica's log.
             let isListed = head != nil && gap.lowerBound >= firstClaimedSegment
             if !isListed, next > evidence.startOffset { plan.addUnconfirmed(gap) }
         }

@@ -17,8 +17,9 @@ public struct GapComparison: Sendable {
     private let gaps: [Range<Offset>]
     private let isCompacted: Bool
     private let committedEnd: Offset
-    /// The records that the other replica has in the local log's offset gaps. A record is removed from this collection
-    /// when the comparison finds a later record with the same key.
+    /// The records that the local log may have lost: the other replica has them, but the local log has a gap at their
+    /// offsets. A record is removed from `missing` when a later record with the same key is found, because compaction
+    /// then explains its absence.
     private var missing = LatestValues()
     /// The offset up to which the other replica's batches have been processed.
     private var position = Offset.zero

@@ -10,7 +10,8 @@ struct VoterChange: Equatable, Sendable {
     enum Step: Equatable, Sendable {
         /// The leader is waiting for the new voter's ApiVersions response.
         case awaitingApiVersions(ReplicaKey, endpoints: [VoterSet.Endpoint])
-        /// The leader is waiting until a majority of the other voters has fetched since the request to remove a voter.
+        /// The leader has received a request to remove a voter. It waits until a majority of the remaining voters has
+        /// sent a new Fetch request.
         case awaitingFetches(removing: ReplicaKey, since: Instant)
         case proposed(RaftVotersRecord)
         /// The driver is appending the record.

@@ -4,7 +4,8 @@ internal import TextFormats
 package import ToolKit
 
 /// The `kafka-metadata-quorum` tool, which describes the KRaft quorum's leader, voters and replication lag, and adds or
-/// removes controllers. Martlet adds the confirmation of a quorum recovery.
+/// removes controllers. Martlet's version also has the subcommand `confirm-recovery`, with which an operator confirms
+/// the recovery of a lost quorum.
 package enum MetadataQuorumCommand: Tool {
     package static let name = "metadata-quorum"
     package static let summary =

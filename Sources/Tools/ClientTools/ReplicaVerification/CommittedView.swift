@@ -20,9 +20,10 @@ struct CommittedView {
     /// The first offset of each producer's open transaction.
     private var openTransactions: [ProducerID: Offset] = [:]
 
-    /// Creates an empty view of the records in `range`.
+    /// Creates an empty view of the records whose offsets are in `range`.
     ///
-    /// - Parameter keyHashes: The hashes of the keys to include. A smaller range needs less memory.
+    /// - Parameter keyHashes: The view includes only the keys whose hash is in `keyHashes`. A view with fewer keys
+    ///   needs less memory.
     init(of range: Range<Offset>, keyHashes: ClosedRange<UInt64> = 0...UInt64.max) {
         self.range = range
         values = LatestValues(keyHashes: keyHashes)

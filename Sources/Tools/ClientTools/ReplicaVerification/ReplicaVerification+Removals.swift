@@ -96,9 +96,9 @@ extension ReplicaVerification {
                     throw ReadFailure(replica: replica, cause: cause)
                 }
             }
-            // If the view holds too many entries, return nil so that the caller splits the range of key hashes. Do not
-            // split a range that is already very small. Its entries may be open transactions, and a smaller range would
-            // not reduce their number.
+            // If `view` holds too many keys and open transactions, return nil so that the caller splits the range of
+            // key hashes. Do not split a range that is already very small. In that case, `view` may be large because of
+            // open transactions, and a smaller range would not reduce their number.
             if view.count > Self.keysMax, hashes.upperBound - hashes.lowerBound > 1 << 48 {
                 return nil
             }

@@ -18,9 +18,11 @@ struct ForeignSegments {
     let client: ClientConfiguration
     let host: ToolContext
 
-    /// Finds the segments in the bucket that this cluster's remote log metadata lacks and that could replace this
-    /// cluster's records. Marks these segments in the remote log metadata as belonging to another cluster. The bucket's
-    /// former owner must already be fenced.
+    /// Marks the other cluster's segments as foreign in this cluster's remote log metadata, so that this cluster
+    /// ignores them. The bucket's former owner must already be fenced.
+    ///
+    /// A segment in the bucket is marked only if the metadata does not list it yet, and if a leader could otherwise use
+    /// it in place of the leader's local records.
     func record() async throws(ToolFailure) {
         let topics = try await requireSuccess(await admin.listTopics())
         guard topics.contains(where: { $0.name == RemoteLogMetadataTopic.name }) else { return }

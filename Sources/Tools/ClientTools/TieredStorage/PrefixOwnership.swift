@@ -90,7 +90,8 @@ struct PrefixOwnership {
         // already have the token when they read it from the bucket. The brokers later add their addresses to the object
         // that names the bucket's owner.
         try await change(.append(BucketOwner.tokensConfigName, token))
-        // Retry, because a write of the former owner that was in flight can undo the take-over.
+        // The former owner may still have a write to the bucket in flight. That write can restore the former ownership,
+        // so retry the takeover if necessary.
         for attempt in 1...Self.attemptsMax {
             try await write(owner)
             try await foreignSegments.record()

@@ -53,9 +53,9 @@ struct SegmentUndeletion {
     let bucket: Bucket
     let entropy: any RandomSource
 
-    /// Returns the further segments that are needed to end the transactions that are still open at the end of the
-    /// deleted segment `last`. These are the segments after `last`, up to the last commit or abort marker of these
-    /// transactions. Returns nil if the bucket lacks such a marker.
+    /// Returns the segments that follow the deleted segment `last`, up to the point at which every transaction that is
+    /// open at the end of `last` has its commit or abort marker. Returns nil if one of these markers is not in the
+    /// bucket.
     ///
     /// - Parameter listed: The segments of the same partition that are not deleted, in ascending order.
     func segmentsWithMarkers(after last: StoredTopic.Segment, among listed: [ListedSegment])

@@ -6,12 +6,12 @@ internal import RemoteStorage
 /// The plan of `martlet sweep`, which classifies a bucket's objects to find the orphaned objects that can be deleted
 /// (docs/design/tiered-storage.md).
 ///
-/// An object counts as orphaned only if this cluster's remote log metadata knows the object's segment. The
-/// objects of another cluster are therefore never deleted.
+/// The tool never deletes the objects of another cluster, because it ignores every segment that does not appear in this
+/// cluster's remote log metadata.
 ///
-/// The objects of an upload in progress are not deleted either. A broker adds a segment to the metadata before it
-/// uploads the segment's objects, and the tool reads the metadata after it has listed the objects. The tool therefore
-/// finds such a segment in the metadata, in a state other than deleted.
+/// The tool does not delete the objects of an upload in progress either. A broker adds a segment to the metadata before
+/// it uploads the segment's objects, and the tool reads the metadata after it has listed the objects. The tool
+/// therefore finds such a segment in the metadata, in a state other than deleted.
 struct SweepPlan {
     /// The objects of one topic's segments that the metadata does not mark as deleted.
     struct TopicObjects {

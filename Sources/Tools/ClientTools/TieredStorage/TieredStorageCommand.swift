@@ -170,8 +170,8 @@ package enum TieredStorageCommand: Tool {
             )
         }
 
-        /// Rebuilds missing entries of `__remote_log_metadata` from the bucket. Returns true if the metadata then
-        /// covers the remote offsets of all selected topics.
+        /// Rebuilds missing entries of `__remote_log_metadata` from the bucket. Returns true if, after the repair, that
+        /// topic has entries for all offsets that the selected topics keep in remote storage.
         func repair() async throws(ToolFailure) -> Bool {
             let inventory = try await listBucket()
             let existing = try await requireSuccess(await admin.listTopics())

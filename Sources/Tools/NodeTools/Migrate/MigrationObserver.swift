@@ -10,7 +10,7 @@ struct MigrationObserver: Sendable {
     /// The state of the cluster at one time.
     struct Observation: Sendable {
         let snapshot: ClusterSnapshot
-        /// The voters that have caught up with the quorum leader since the first request of this check.
+        /// The voters that have caught up with the quorum leader since `observe` sent its first request to the cluster.
         let caughtUpVoters: Set<BrokerID>
         let implementations: [BrokerID: NodeImplementation]
     }

@@ -4,8 +4,8 @@ internal import Model
 internal import TextFormats
 internal import ToolKit
 
-/// The result of `martlet safe-to-stop` and `martlet migrate status`: whether each node can be stopped, and each
-/// node's implementation.
+/// The result of `martlet safe-to-stop` and `martlet migrate status`. For each node, the result states whether the node
+/// can be stopped, and whether it runs Martlet or Apache Kafka.
 struct MigrationStatus: Sendable {
     /// Whether nodes can be stopped. The raw value is the tool's exit code.
     enum Verdict: Int32, Sendable {

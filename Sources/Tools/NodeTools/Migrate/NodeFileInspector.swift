@@ -148,8 +148,8 @@ struct NodeFileInspector: Sendable {
             let before = try lastWrite()
             let recovery = try JournalRecovery(
                 of: directory, among: directories, isDryRun: true, on: fileSystem)
-            // If the journal changed during the check, the node is running. Report nothing, because the log segments of
-            // a running node contain all records of the journal.
+            // If the journal file changed during the check, the node is running. Report nothing in that case, because
+            // this check applies only to a stopped node.
             guard try lastWrite() == before else { return nil }
             if let problem = recovery.problem {
                 return HealthFinding(

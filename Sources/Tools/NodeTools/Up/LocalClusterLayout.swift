@@ -45,7 +45,7 @@ struct LocalClusterLayout: Sendable {
 
     /// The number of nodes in each cluster (site).
     var nodeCount: Int { nodes.count / siteCount }
-    /// True for the cluster of `martlet up --fixture`.
+    /// True if this is a temporary cluster for a test, which `martlet up --fixture` starts on free ports.
     var isFixture: Bool { basePort == 0 }
     /// The host of the client and controller listeners.
     var hostName: String { isFixture ? Self.loopbackAddress : "localhost" }

@@ -48,10 +48,10 @@ struct LocalClusterSupervisor {
     private let overrides: [String]
     private let host: ToolContext
     private let runtime: ClientRuntime
-    /// The schema registry of each cluster (site).
+    /// The schema registries, one for each local cluster.
     private let registries: [LocalSchemaRegistry]
     private let events = AsyncStream.makeStream(of: Event.self)
-    /// The ID of the process that started `martlet up`. A test fixture ends when that process exits.
+    /// The ID of the process that started `martlet up`. With `--fixture`, the cluster stops when that process exits.
     private let parent: Int32
     private let launched = SystemClock.monotonic()
     private var nodes: [Int32: NodeState] = [:]
@@ -268,7 +268,8 @@ struct LocalClusterSupervisor {
         )
     }
 
-    /// Stops a test fixture that did not start, so that the test fails instead of waiting for the cluster.
+    /// Reports that a temporary test cluster (`martlet up --fixture`) has failed to start, and stops its nodes. The
+    /// test that requested the cluster then fails instead of waiting.
     private mutating func abortStart(_ reason: String) {
         report(.failed(([reason] + plan.logTails(host)).joined(separator: "\n")))
         stop()

@@ -58,7 +58,7 @@ package enum UpCommand: Tool {
         BackupAccess.acceptLossFlag.restricted(to: "--restore"),
     ]
 
-    /// The environment variable in which a node receives the process ID of its `martlet up`.
+    /// The environment variable through which `martlet up` passes its own process ID to the nodes that it starts.
     package static let supervisorVariable = "MARTLET_UP_PID"
 
     package static func run(

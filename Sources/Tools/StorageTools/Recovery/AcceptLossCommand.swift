@@ -73,8 +73,10 @@ struct AcceptLossCommand {
         }
     }
 
-    /// Makes the log directory `changed`, which this command has modified, ready for Apache Kafka again. If that fails,
-    /// this method prints the reason. Martlet can start on the directory in either case.
+    /// Prepares a log directory so that Apache Kafka can start on it again. If the preparation fails, this method
+    /// prints the reason. Martlet can start on the directory even after such a failure.
+    ///
+    /// - Parameter changed: The log directory that this command has modified.
     private func handOver(_ changed: LogDirectory, among directories: RecoveryDirectories) {
         let logDirectories = directories.locked.filter { node.logDirectories.contains($0.path) }
         var handOver = OfflineHandOver(

@@ -9,9 +9,9 @@ internal import ToolKit
 internal import Wire
 internal import WireMessages
 
-/// The check of how much metadata the running brokers have applied, which precedes the recovery of a quorum.
+/// A probe that determines how much metadata the running brokers have applied. The probe runs before a quorum recovery.
 ///
-/// A broker responds to DescribeCluster from its local metadata, so the check needs no controller.
+/// A broker responds to DescribeCluster from its local metadata, so the probe needs no controller.
 struct BrokerMetadataProbe {
     /// The time for which the probe waits for the response of a broker.
     private static let timeout = Duration.seconds(3)

@@ -10,7 +10,7 @@ package struct DoctorReport: Sendable {
     /// A line that states the source and the age of the examined metadata, if they are known.
     package var metadataSummary: String?
     package var metadataAgeMs: Int64?
-    /// The requirements for production that the cluster lacks, or nil if they were not examined.
+    /// The requirements for production use that the cluster does not meet, or nil if the requirements were not checked.
     package var productionGaps: [ProductionGap]?
 
     package init(findings: [HealthFinding], examined: [(name: String, count: Int)]) {

@@ -14,9 +14,11 @@ struct BatchWriter {
     private let records: [SinkRecord]
     private let writer: TableWriter
     private let reporter: (any ErrantRecordReporter)?
-    /// After a table has rejected a record, the writer searches for a later record that the table accepts, to rule out
-    /// the table as the cause. The search uses trial writes, which are rolled back. This property has the index of the
-    /// last accepted record for each table and statement kind, and the next search begins at that index.
+    /// For each table and statement kind, the index of the last record whose trial write has succeeded. The next trial
+    /// writes begin at this index.
+    ///
+    /// A trial write is always rolled back. After a table has rejected a record, the writer uses trial writes to check
+    /// that the table still accepts other records.
     private var controlIndexes: [TableWriter.Target: Int] = [:]
 
     init(_ records: [SinkRecord], writer: TableWriter, reporter: (any ErrantRecordReporter)?) {
@@ -63,9 +65,9 @@ struct BatchWriter {
                     index, ConnectError(.failed, message(for: cause, at: index), remedy: remedy)
                 )
             }
-            // The table has accepted a later record in a write that was rolled back, which suggests that the rejected
-            // record is at fault. However, someone may have fixed the table since the rejection, so try the rejected
-            // record again.
+            // A trial write of a later record has succeeded, so the cause is probably in the rejected record and not in
+            // the table. However, someone may have fixed the table between the rejection and the trial write. Therefore
+            // try the rejected record once more.
             guard let repeated = try rejection(of: index..<index + 1) else { return nil }
             cause = repeated
             try checkMayBelongToRecord(cause, at: index)
@@ -110,9 +112,8 @@ struct BatchWriter {
 }
 
 extension SQLError {
-    /// Returns true if the values of a single record may have caused this data error. Some errors are known to result
-    /// from the state of the database, such as an exhausted sequence. For these errors, the result is false even if the
-    /// table accepts other records.
+    /// Returns true if the values of a single record may have caused this data error. Returns false for errors that are
+    /// known to result from the state of the database instead, such as an exhausted sequence.
     fileprivate func mayBelongToRecord(in product: SQLProduct) -> Bool {
         func mentions(_ texts: String...) -> Bool {
             texts.contains { message.firstRange(of: $0) != nil }
@@ -120,7 +121,8 @@ extension SQLError {
         if product == .sqlite {
             return mentions("constraint failed", "datatype mismatch", "too big", "cannot store")
         }
-        // A statement inside a trigger has failed, for example because it violates a constraint of an audit table.
+        // Do not blame the record if a statement inside a trigger has failed. For example, that statement may have
+        // violated a constraint of an audit table.
         if isRaisedInFunction, !mentions(" RAISE") { return false }
         switch sqlState ?? "" {
         // These SQLSTATEs mean that a trigger has raised an error, a subquery has returned several rows, or a sequence

@@ -105,9 +105,9 @@ final class SQLSinkTask: SinkTask {
 
     /// Writes the records that the previous call has deferred, followed by `records`.
     ///
-    /// If a table rejects a record and accepts no later record of the batch, the cause may be the table instead of the
-    /// record. The method then defers the rejected record and all later records to the next call. If that call cannot
-    /// determine the cause either, the method throws.
+    /// When a table rejects a record, either the record or the table is at fault. If the table accepts none of the
+    /// following records either, the cause is unknown. This method then defers the rejected record and all following
+    /// records to the next call. If the cause is still unknown in that call, the method throws.
     private func write(_ records: [SinkRecord], with writer: TableWriter) throws {
         let all = deferred + records
         var batch = BatchWriter(all, writer: writer, reporter: context.errantRecordReporter)

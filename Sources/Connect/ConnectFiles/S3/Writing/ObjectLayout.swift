@@ -96,12 +96,13 @@ struct ObjectLayout {
         }
     }
 
-    /// Returns the key of the S3 object that starts with the record `first`. The key contains the record's original
-    /// topic, because a transform could give records of different topics the same topic and offset.
+    /// Returns the key of the S3 object that starts with the record `first`. The key contains the topic name that the
+    /// record had before the transforms. A transform can route several topics to one topic name, so two records could
+    /// otherwise have the same topic name and offset.
     ///
     /// - Parameter generation: A number that increases whenever the partition reuses its offsets, for example after the
     ///   topic was recreated. The key omits the number if it is 1.
-    /// - Parameter suffix: An additional part of the name, for an object whose usual key belongs to another object.
+    /// - Parameter suffix: A text to append to the file name if another object already has the usual key.
     func objectKey(
         startingWith first: SinkRecord, in directory: String, generation: Int = 1,
         suffix: String? = nil
@@ -144,9 +145,11 @@ struct ObjectLayout {
             + ["_rotations", connector, partition.description].joined(separator: directoryDelimiter)
     }
 
-    /// Returns the key of the small S3 object with which the sink detects that a partition reuses its offsets (see
-    /// `PartitionGeneration`). The key omits the connector's name, because a connector that replaces this connector
-    /// must find the same object.
+    /// Returns the key of the small S3 object that identifies the latest record that the sink may have written for
+    /// `partition`. The sink uses this object to detect that old offsets now hold different records, for example after
+    /// the topic was recreated (see `PartitionGeneration`).
+    ///
+    /// The key omits the connector's name, because a replacement connector must find the same object.
     func generationKey(of partition: SinkPartition) -> String {
         root
             + ["_rotations", "_latest", partition.description].joined(separator: directoryDelimiter)

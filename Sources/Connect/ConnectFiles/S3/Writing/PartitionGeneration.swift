@@ -10,15 +10,17 @@ internal import ObjectStore
 /// Otherwise the offsets have been reused. The sink then increments the *generation* number, which is part of the keys
 /// of new objects.
 struct PartitionGeneration {
-    /// The generation number, which starts at 1 and increases whenever the partition reuses its offsets.
+    /// The generation number, which is part of the keys of new S3 objects. It starts at 1. It increases whenever the
+    /// partition assigns old offsets to new records, for example after the topic was recreated.
     private(set) var number = 1
 
     private let key: String
     private let client: SinkBucket
     private var latest: (offset: Int64, fingerprint: UInt64)?
 
-    /// Reads the partition's generation number and the identity of its latest stored record from the S3 object `key`.
-    /// If that object does not exist, the sink has not stored any record of the partition yet.
+    /// Reads the partition's state from the S3 object `key`. The state identifies the latest stored record, and has the
+    /// generation number, which increases whenever the partition reuses its offsets. If the object does not exist, the
+    /// sink has not stored any record of the partition yet.
     init(key: String, client: SinkBucket) throws(ConnectError) {
         (self.key, self.client) = (key, client)
         guard let object = try client.perform({ s3 throws(ObjectStoreError) in try s3.object(key) })
@@ -56,8 +58,8 @@ struct PartitionGeneration {
         return true
     }
 
-    /// Stores the offset and the fingerprint of a batch's last record in S3. Call this method before any object of the
-    /// batch becomes visible.
+    /// Stores in S3 the offset and the fingerprint (a hash) of the last record that the sink is about to write. Call
+    /// this method before the S3 objects with the new records become visible.
     mutating func store(offset: Int64, fingerprint: UInt64) throws(ConnectError) {
         guard offset > latest?.offset ?? -1 else { return }
         try client.putObject(key, SharedBytes(utf8: "\(number) \(offset) \(fingerprint)\n"))

@@ -32,10 +32,11 @@ final class PartitionWriter {
         var lastOffset: Int64
         var lastFingerprint: UInt64 = 0
         var (recordCount, byteCount) = (0, 0)
-        /// The schemas of the batch's S3 objects, in the order in which the schemas first appeared.
+        /// The schemas of the records in this batch, in the order of their first appearance. The sink writes separate
+        /// S3 objects for each schema.
         var schemas: [Schema?] = []
-        /// The number of records that precede the batch's latest schema change. These records do not count towards
-        /// `flush.size` (docs/design/connect.md).
+        /// The number of records that were added to this batch of S3 objects before the latest schema change. These
+        /// records do not count towards `flush.size` (docs/design/connect.md).
         var uncountedRecords = 0
         var isClosing = false
         /// The S3 objects whose upload is not complete, in creation order. `positions` maps the ID of each object to
@@ -48,10 +49,12 @@ final class PartitionWriter {
             (self.startTime, lastOffset) = (startTime, first.source.offset)
         }
 
-        /// Counts a record that the sink writes to S3 with `schema`. If the schema is new to this batch of S3 objects,
-        /// the count towards `flush.size` restarts, so that the objects after an ordinary schema change still contain
-        /// `flush.size` records. If the record switches back to a schema that the batch has used before, all records of
-        /// the batch count towards `flush.size` again.
+        /// Counts a record towards `flush.size`. The sink writes the record to S3 with `schema`.
+        ///
+        /// - If this batch has not used the schema before, the count restarts at this record. The S3 objects after an
+        ///   ordinary schema change therefore still contain `flush.size` records.
+        /// - If the record switches back to an earlier schema of this batch, the count includes all records of the
+        ///   batch again.
         func count(_ record: SinkRecord, storedWith schema: Schema?) {
             let isLatest = schemas.last == .some(record.record.value.schema)
             if !isLatest, schemas.contains(schema) {

@@ -32,8 +32,8 @@ package final class BankApplication: @unchecked Sendable {
     package var transferCount = 0
     /// The number in the name of the first transactional producer (teller).
     package var firstTeller = 0
-    /// If true, some transactions stay open for a long time. They stay open for longer than the backup or the mirror
-    /// searches for end offsets that do not split any transaction.
+    /// If true, some transactions stay open for a long time. The backup and the mirror search for end offsets that
+    /// split no transaction, and these transactions last longer than one such search.
     package var hasLongTransfers = false
     /// If true, the exactly-once consumer (the auditor) pauses after each of its transactions. The auditor then also
     /// commits consumer offsets that point into the middle of a record batch.
@@ -179,7 +179,8 @@ package final class BankApplication: @unchecked Sendable {
                 return onFailure()
             }
             let next = { [self] in audit(from: consumer, to: producer, onFailure: onFailure) }
-            // In slow mode, process the last record of each partition in a second transaction.
+            // If `auditsSlowly` is set, use two transactions. The second transaction processes only the last polled
+            // record of each partition.
             let lastOffsets =
                 auditsSlowly ? Dictionary(entries.map { ($0.partition, $0.offset) }) { $1 } : [:]
             let isLast = { (entry: Entry) in lastOffsets[entry.partition] == entry.offset }

@@ -1,6 +1,6 @@
-// For speed, the Swift compiler must specialize this module's generic code, and it does so only if `Model` is imported
-// publicly. The `@usableFromInline` property below uses a type of `Model`, so that the import has to stay public
-// (docs/design/streams.md).
+// This import must stay public for performance: otherwise the Swift compiler does not specialize this module's generic
+// code (docs/design/streams.md). The `@usableFromInline` property below exposes a type from `Model`, which forces the
+// import to be public.
 public import Model
 
 extension ByteStore {

@@ -67,8 +67,9 @@ struct ClusterObserver {
                 cluster.topics[topic]?.replicaCounts[index] = move.target.count
             }
         } catch .rejected(.clusterAuthorizationFailed, _) {
-            // Ignore the authorization failure. A client that may not list reassignments cannot change a replication
-            // factor either, so a wrong replica count does no harm.
+            // Ignore the authorization failure. The replica count of a partition that is being reassigned may then be
+            // too high. That does no harm, because a client that may not list reassignments cannot change a replication
+            // factor either.
         } catch {
             throw ToolFailure(error)
         }

@@ -80,8 +80,8 @@ struct PlanValidator {
 
     // MARK: Rights
 
-    /// Returns the permissions that the tool must check itself for a change, because no request with `validateOnly`
-    /// checks them.
+    /// Returns the permissions that the tool must check itself before it applies `change`. The list is empty if the
+    /// tool validates the change with a `validateOnly` request, because the cluster then checks the permissions.
     private static func rights(for change: ResourceChange) -> [Right] {
         switch change {
         case .createTopic, .alterConfigs, .addPartitions: []

@@ -17,7 +17,7 @@ struct ThrottledReassignment {
     private static let partitionsPerRequest = 1_000
 
     let admin: Admin
-    /// The replication rate of each broker, in bytes per second.
+    /// The throttle rate that limits the replication traffic of each broker, in bytes per second.
     let rate: Int64
     let timeout: Duration
     let report: @Sendable (String) -> Void

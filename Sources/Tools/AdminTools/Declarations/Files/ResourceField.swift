@@ -83,7 +83,8 @@ struct ResourceField {
         return text
     }
 
-    /// Returns the value that `choices` has for this field's text.
+    /// Looks up this field's text in `choices`, and returns the matching value. Throws if the text is not a key of
+    /// `choices`.
     func choice<Value>(among choices: [String: Value]) throws(FieldError) -> Value {
         guard let choice = choices[try text()] else {
             throw error("must be one of: \(choices.keys.sorted().joined(separator: ", ")).")

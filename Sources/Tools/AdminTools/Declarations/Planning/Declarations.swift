@@ -65,8 +65,8 @@ struct DeclaredTopic: Equatable, Sendable {
     var replicas: Declared<Int>?
     var configs: [String: Declared<String>] = [:]
 
-    /// Returns the place in the resource file to which a broker's error message refers. The result is the line of the
-    /// config that the message mentions, or the line of the topic's resource if the message mentions no config.
+    /// Returns the line of the resource file that a broker's error message is about. If the message mentions a config,
+    /// the result is that config's line. Otherwise, the result is the line of the topic's resource.
     func location(ofError message: String) -> FileLocation {
         let named = configs.keys.filter { message.contains($0) }
         return named.max { ($0.count, $0) < ($1.count, $1) }.flatMap { configs[$0]?.location }
