@@ -122,6 +122,11 @@ class MixedNode(Node):
     def wait_ready(self, timeout=TIMEOUT):
         wait_until(f"{self} to start", self.is_ready, timeout)
 
+    def wait_for_write_back(self, timeout=TIMEOUT):
+        # Kafka writes each batch to its segment file before it acknowledges the batch.
+        if self.implementation == MARTLET:
+            super().wait_for_write_back(timeout)
+
     def terminate(self, timeout=TIMEOUT):
         status = super().terminate(timeout)
         # A JVM that has handled SIGTERM exits with 128 + 15.

@@ -156,6 +156,7 @@ class ShareState(GroupCase):
 
     def dump(self):
         """Returns the `dump-log` output for the share state records on node 1."""
+        self.cluster.nodes[1].wait_for_write_back()
         data = self.cluster.nodes[1].properties["log.dirs"]
         files = [
             os.path.join(data, f"{STATE_TOPIC}-{n}", name)

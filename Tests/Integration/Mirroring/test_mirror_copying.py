@@ -43,7 +43,6 @@ class Copying(MirrorTestCase):
                 (producer.abort_transaction if number == 1 else producer.commit_transaction)(LIMIT)
         mirror = self.mirror("payments")
         self.wait_for_cut(mirror, "payments", [7, 0])
-        self.source.nodes[1].wait_for_write_back()
         self.assertEqual(*(raw_batches(cluster.nodes[1], "payments") for cluster in (self.source, self.destination)))
         self.assertEqual([record[0] for record in read(self.destination, "payments")], [0, 4])
         self.assertEqual(write(self.destination, "payments", ["x"]).code(), KafkaError.POLICY_VIOLATION)

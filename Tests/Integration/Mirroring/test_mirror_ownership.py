@@ -56,7 +56,6 @@ class Ownership(MirrorTestCase):
         self.assertEqual(self.values(self.destination, "drill"), b"abcxyz")
         mirror.tool("--start", "--topics", "drill", "--yes")
         self.wait_for_cut(mirror, "drill", [5])
-        self.source.nodes[1].wait_for_write_back()
         self.assertEqual(*(raw_batches(cluster.nodes[1], "drill") for cluster in (self.source, self.destination)))
         self.until("the group offset", lambda: committed(self.destination, "billing") == [3])
 

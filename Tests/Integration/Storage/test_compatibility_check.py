@@ -60,6 +60,7 @@ class UnsupportedDirectories(NodeCase):
         client.create_topic("orders")
         client.produce("orders", [(0, batch(record(b"v"), 1))])
         until(lambda: self.commit(client) == 0, "the offset is committed")
+        self.node.wait_for_write_back()
         self.node.kill()
         os.remove(f"{self.data}/.lock")
         self.metadata_log = max(glob.glob(f"{self.data}/__cluster_metadata-0/*.log"))

@@ -83,6 +83,7 @@ class LogSettings(unittest.TestCase):
         self.cluster.create_topic("indexed", 1, 1, segment_index_bytes=800)
         for topic in ("reserved", "plain"):
             self.write(topic, 1)
+        self.node.wait_for_write_back()
 
         def held(topic):
             return os.stat(self.files(topic, "log")[0]).st_blocks * 512

@@ -102,6 +102,7 @@ class Idempotence(unittest.TestCase):
             send(topic, b"0")
         self.assertEqual(producer.flush(20), 0)
 
+        leader.wait_for_write_back()
         away.kill()
         self.eventually(lambda: not self.accepts_record(leader, "refused"))
         # A request that needs the paused node blocks, and so do all later responses on the same connection.

@@ -278,6 +278,8 @@ class TransactionalOffsets(GroupCase):
                 self.assertEqual(self.end(), NONE)
             self.producer = own
             if what[0] == NONE:
+                for node in self.cluster.nodes.values():
+                    node.wait_for_write_back()
                 # Compaction reduces six segments to the last record of each key.
                 self.until(lambda: all(map(self.is_compact, self.cluster.nodes)), "all logs are compacted")
             leader = self.leader()

@@ -26,6 +26,7 @@ def new_cluster(number, nodes=1, **more):
 
 def raw_batches(node, topic, partition=0):
     """Returns the bytes of each batch in the segment files of a replica, by base offset."""
+    node.wait_for_write_back()
     found = {}
     for path in glob.glob(os.path.join(node.properties["log.dirs"], f"{topic}-{partition}", "*.log")):
         with open(path, "rb") as file:
