@@ -24,8 +24,10 @@ from support.storage.frozen_formats import (
 )
 from support.storage.set_aside import entries, exported, restart, write
 
+# The bucket's owner object has the port of the node that wrote the archive, and the test's node may have another port.
+MOVED_NODE = "remoteLogOperationFailed operation=confirmOwner .* has no broker at this broker's address"
 # Recovery logs these events if it cannot use one of the files, and then continues without that file.
-DISCARDED_FILES = "manifestRebuilt|journalIncomplete|checkpointCorrupt|logUnconfirmed| ERROR "
+DISCARDED_FILES = f"manifestRebuilt|journalIncomplete|checkpointCorrupt|logUnconfirmed| ERROR (?!{MOVED_NODE})"
 
 
 class FrozenFormats(unittest.TestCase):
