@@ -16,6 +16,8 @@ struct PeerProbeSchedule {
     private struct State {
         /// The number of ticks since the first probe that has not succeeded, or nil after a successful probe.
         var failingTicks: Int?
+        /// The part of `failingTicks` in which a probe had connected, and was only waiting for the peer's response.
+        var waitingTicks = 0
         /// The number of ticks since the last probe started.
         var ticksSinceProbe = PeerProbeSchedule.ticksBetweenProbes
         var isProbeInFlight = false
@@ -53,14 +55,18 @@ struct PeerProbeSchedule {
     }
 
     /// Advances the time by one tick, and returns the peers to probe now.
-    mutating func tick(peers: [Peer]) -> [Peer] {
+    ///
+    /// - Parameter waiting: The peers whose probes have connected, but have no response yet. Such a peer is probably
+    ///   overloaded, and moving its leaderships would add to its load. This tick does not make such a peer unreachable.
+    mutating func tick(peers: [Peer], waiting: Set<Peer> = []) -> [Peer] {
         states = states.filter { peers.contains($0.key) }
         return peers.filter { peer in
             var state = states[peer] ?? State()
             defer { states[peer] = state }
             state.ticksSinceProbe += 1
             state.failingTicks = state.failingTicks.map { $0 + 1 }
-            if state.failingTicks ?? 0 >= timeoutTicks {
+            if state.failingTicks != nil, waiting.contains(peer) { state.waitingTicks += 1 }
+            if (state.failingTicks ?? 0) - state.waitingTicks >= timeoutTicks {
                 state.successesNeeded = Self.successesForRecovery
             }
             let isDue =
@@ -78,7 +84,7 @@ struct PeerProbeSchedule {
         guard var state = states[peer] else { return }
         state.isProbeInFlight = false
         if hasSucceeded {
-            state.failingTicks = nil
+            (state.failingTicks, state.waitingTicks) = (nil, 0)
             state.successesNeeded = max(state.successesNeeded - 1, 0)
         } else if state.successesNeeded > 0 {
             state.successesNeeded = Self.successesForRecovery

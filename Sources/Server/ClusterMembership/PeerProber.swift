@@ -31,6 +31,8 @@ final class PeerProber {
     private var schedule: PeerProbeSchedule
     /// The address of each node that this node could probe, as of the last timer tick.
     private var targets: [BrokerID: Target] = [:]
+    /// The connection of each probe in flight.
+    private var connections: [Peer: PeerConnection] = [:]
     /// The cause of the latest failed probe of each peer.
     private var failureCauses: [BrokerID: String] = [:]
     /// The results as of the last tick.
@@ -91,7 +93,9 @@ final class PeerProber {
         targets = Dictionary(candidates.map { ($0.peer.id, $0) }) { $1 }
         let peers = PeerProbeSchedule.peers(
             of: node.configuration.nodeID, among: candidates.map(\.peer))
-        for peer in schedule.tick(peers: peers) {
+        // The results for voters cause no change in the cluster, so a slow voter can count as unreachable.
+        let waiting = listener == .broker ? connections.filter(\.value.isEstablished) : [:]
+        for peer in schedule.tick(peers: peers, waiting: Set(waiting.keys)) {
             if let target = targets[peer.id] { probe(target) }
         }
         let previous = results
@@ -113,11 +117,12 @@ final class PeerProber {
             clientID: "\(listener.rawValue)-\(node.configuration.nodeID.rawValue)-probe",
             loop: loop,
             transport: node.world.transport, security: security.withExpectedNodeID(peer.id))
-        // The connection's timers keep the connection alive until the request completes.
+        connections[peer] = connection
         connection.send(ApiVersionsRequest(), versions: 0...2, timeout: schedule.probeTimeout) {
             [weak self, weak connection] result in
             guard let self else { return }
             if let connection { loop.atEndOfIteration { connection.close() } }
+            if connections[peer] === connection { connections[peer] = nil }
             switch result {
             case .success:
                 schedule.probeEnded(peer, hasSucceeded: true)

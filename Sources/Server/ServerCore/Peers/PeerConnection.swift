@@ -96,6 +96,14 @@ public final class PeerConnection {
         if case .open = state { true } else { false }
     }
 
+    /// True if the peer's kernel has accepted the connection. The peer's process may not have responded yet.
+    public var isEstablished: Bool {
+        switch state {
+        case .idle, .connecting: false
+        case .negotiating, .authenticating, .open: true
+        }
+    }
+
     /// Sends `request` in the newest of `versions` that the peer supports. `completion` runs exactly once, on this
     /// loop.
     public func send<Request: RequestMessage>(

@@ -36,6 +36,17 @@ struct PeerProbeScheduleTests {
         #expect(recovering.suffix(2) == [.unreachable, .reachable])
     }
 
+    @Test func `a peer that accepts the connection but responds late is not unreachable`() {
+        var schedule = PeerProbeSchedule(timeout: .seconds(6))
+        let peer = Self.peer(2)
+        _ = schedule.tick(peers: [peer])
+        for _ in 0..<30 { _ = schedule.tick(peers: [peer], waiting: [peer]) }
+        #expect(schedule.results[2] == .undecided && schedule.failingPeers == [2])
+        schedule.probeEnded(peer, hasSucceeded: true)
+        let failing = run(&schedule, ticks: 7, succeeds: false)
+        #expect(failing.suffix(2) == [.undecided, .unreachable])
+    }
+
     @Test func `a peer counts as failing from the timeout until its first successful probe`() {
         var schedule = PeerProbeSchedule(timeout: .seconds(6))
         var counts: [Int] = []
