@@ -21,7 +21,7 @@ public struct LogReplacement: Equatable, Sendable {
         case read(from: Offset)
         /// Wait until the follower's current log has fetched more records from the leader.
         case waitForLog
-        /// Tell the leader that the follower has finished copying the leader's batches into the new log. The leader
+        /// Notify the leader that the follower has finished copying the leader's batches into the new log. The leader
         /// keeps expired tombstones during the copy, and can now remove them again.
         case releaseLeader
         /// Copy the remaining records from the follower's current log to the new log, sync the new log, and swap the
@@ -38,7 +38,7 @@ public struct LogReplacement: Equatable, Sendable {
     ///
     /// - `comparing`: The follower checks whether its current log has diverged from the leader's log.
     /// - `reading`: The follower copies the leader's batches into the new log.
-    /// - `released`: The follower has told the leader that the copy has finished.
+    /// - `released`: The follower has notified the leader that the copy has finished.
     private enum Phase: Equatable {
         case comparing
         case reading

@@ -160,7 +160,7 @@ public struct RemovalPolicy: Sendable {
     /// records must be kept on disk outside the log (set aside), and false if they may be deleted.
     ///
     /// Log recovery and offline commands know neither the partition's leader nor the cluster metadata, and cannot
-    /// continue without the removal. If the policy refuses the removal, the caller has a bug, and this method ends the
+    /// continue without the removal. If the policy rejects the removal, the caller has a bug, and this method ends the
     /// process before the log changes.
     @discardableResult
     public static func decideInRecovery(

@@ -8,7 +8,7 @@ package import Model
 ///
 /// - A *reading* is one round of requests for the high watermarks of all logs. Readings do not overlap in time.
 /// - A producer has *no pending markers* if its transaction coordinator is not writing transaction markers for it. The
-///   backup asks the coordinators about this between consecutive readings.
+///   backup requests this state from the coordinators between consecutive readings.
 /// - A *part* of a transaction (`TransactionPart`) consists of the batches that the transaction wrote to one partition.
 ///
 /// The cut starts at the high watermarks of the first reading. The search then selects the parts that the cut must

@@ -97,7 +97,7 @@ package final class CheckRequester {
     func snapshotCompleted() { checks.withState { $0.tracker.requestChecksAfterSnapshot() } }
 
     /// Runs at the end of each batch of source records. This method serializes the tables' verification state
-    /// (`TableCheckTracker`) into `stored`. If a user has asked to clear the warnings about lost changes, this method
+    /// (`TableCheckTracker`) into `stored`. If a user has chosen to clear the warnings about lost changes, this method
     /// also clears these warnings.
     ///
     /// - Returns: True if a verification thread is waiting for the task to produce its next source offset.

@@ -116,7 +116,7 @@ final class MySQLCatalog {
     /// Sets the session variables that the connector relies on. Some server defaults would change the text or the order
     /// of query results, and some timeouts would end a long snapshot or a paused stream. The session allows invalid
     /// dates, because the key at which a snapshot resumes may be such a date. The session also sets the size of the
-    /// sort buffer, because the server requires room for at least 15 sort keys.
+    /// sort buffer, because the server requires space for at least 15 sort keys.
     private func prepareSession(_ connection: MariaDBConnection) throws {
         let lockSeconds = max(settings[MySQLKeys.lockTimeout].components.seconds, 1)
         let sortKeyBytes = Int64(TableDefinition.sortKeyBytesMax)

@@ -89,8 +89,8 @@ package struct CutAttempt {
                 highWatermarks: highWatermarks))
     }
 
-    /// Returns true if the mirror must ask all source brokers to confirm that the partitions and their leaders are
-    /// unchanged. The mirror asks after it has read the high watermarks. Without this confirmation, the mirror could
+    /// Returns true if the mirror must have all source brokers confirm that the partitions and their leaders are
+    /// unchanged. The mirror does so after it has read the high watermarks. Without this confirmation, the mirror could
     /// miss a transaction's writes to a new partition or to a new leader.
     ///
     /// The result is always true if the mirror lags in a partition, because the records that have not been copied yet

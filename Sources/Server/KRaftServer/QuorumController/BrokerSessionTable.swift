@@ -2,23 +2,23 @@ package import Controller
 package import Model
 private import Synchronization
 
-/// A table of broker sessions, from which the Raft event loop answers broker heartbeats while the controller is busy
+/// A table of broker sessions, from which the Raft event loop serves broker heartbeats while the controller is busy
 /// (decision 0510). Thread-safe.
 ///
 /// The controller still handles every heartbeat later, in the order of arrival. A broker's session *opens* when the
 /// controller first responds that the broker is unfenced. The session closes when the controller decides to fence or
 /// replace the broker.
 ///
-/// Each answer from this table renews the broker's lease. The lease is the period in which the broker may assume that
+/// Each response from the table renews the broker's lease. The lease is the period in which the broker may assume that
 /// it still leads its partitions, so it must expire before the broker is fenced. Two rules ensure this:
 ///
 /// - The controller cannot close a session while a heartbeat of that broker is queued. The controller's session
 ///   timeouts therefore take into account every heartbeat that was answered from the table.
-/// - While a queued heartbeat requests a state change, the table answers no further heartbeats of that broker. The
+/// - While a queued heartbeat requests a state change, the table serves no further heartbeats of that broker. The
 ///   requested change may fence the broker.
 package final class BrokerSessionTable: Sendable {
     /// The latest heartbeat response that the controller has sent to an unfenced broker. While the controller is busy,
-    /// the event loop that runs Raft may answer the broker's heartbeats with this response.
+    /// the event loop that runs Raft may serve the broker's heartbeats with this response.
     package struct Grant: Equatable, Sendable {
         package let term: Term
         package let reply: BrokerHeartbeatReply
@@ -52,7 +52,7 @@ package final class BrokerSessionTable: Sendable {
 
     private struct Session: Equatable {
         /// The controller's latest heartbeat response to this broker. While the controller is busy, the Raft event loop
-        /// may answer the broker's heartbeats with this response. The value is nil until the controller has responded
+        /// may serve the broker's heartbeats with this response. The value is nil until the controller has responded
         /// that the broker is unfenced, and after the controller has decided to fence or replace the broker.
         var grant: Grant?
         var queuedCount = 0
@@ -61,7 +61,7 @@ package final class BrokerSessionTable: Sendable {
     }
 
     /// The brokers' sessions. A broker has an entry while one of its heartbeats is queued, or while the quorum loop may
-    /// answer its heartbeats by resending the controller's last response.
+    /// serve its heartbeats by resending the controller's last response.
     private let sessions = Mutex<[Key: Session]>([:])
 
     /// Records that a heartbeat has arrived and is queued for the controller. The caller must then pass the result to
@@ -85,7 +85,7 @@ package final class BrokerSessionTable: Sendable {
         }
     }
 
-    /// Returns the controller's previous response to the broker, if that response may be reused to answer `heartbeat`.
+    /// Returns the controller's previous response to the broker, if that response may be reused for `heartbeat`.
     /// Returns nil if `heartbeat` must wait until the controller handles it.
     package func grant(for heartbeat: QueuedHeartbeat) -> Grant? {
         update(Key(heartbeat.request)) { session in
@@ -93,7 +93,7 @@ package final class BrokerSessionTable: Sendable {
         }
     }
 
-    /// Stores the controller's response to the heartbeat `request`. The event loop that runs Raft can then answer the
+    /// Stores the controller's response to the heartbeat `request`. The event loop that runs Raft can then serve the
     /// broker's later heartbeats with the same response, without waiting for the controller. Call this method only
     /// after the metadata record that unfenced the broker has been committed.
     func open(_ request: BrokerHeartbeat, _ grant: Grant) {

@@ -21,7 +21,7 @@ internal import WireMessages
 /// The controller handles every heartbeat. If it is too busy to respond, the quorum loop responds from the
 /// `BrokerSessionTable` instead.
 enum BrokerHeartbeatHandler {
-    /// How long a heartbeat waits for the controller's response. After this time, the quorum's event loop answers the
+    /// How long a heartbeat waits for the controller's response. After this time, the quorum's event loop serves the
     /// heartbeat without the controller, using the session state in the `BrokerSessionTable`.
     private static let controllerWaitMax = Duration.milliseconds(100)
 

@@ -178,7 +178,7 @@ package enum OffsetLookup {
             lookupResult.error = replicaManager.missingPartitionResult(of: key).error
             return lookupResult
         }
-        // Only the leader may answer a ListOffsets request from another replica, so pass nil as the reader of such a
+        // Only the leader may serve a ListOffsets request from another replica, so pass nil as the reader of such a
         // request. Fetch requests differ: a follower serves them to a leader that is repairing its log. The follower
         // must still reject that leader's ListOffsets requests.
         let rejection = partition.validateEpochAndRole(

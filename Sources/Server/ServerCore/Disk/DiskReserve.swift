@@ -161,7 +161,7 @@ public final class DiskReserve: Sendable {
     }
 
     /// Releases up to a quarter of the reserved disk space before the logs are opened, because opening a log writes
-    /// files. Stops early if the disk has enough room: at least a quarter as many free bytes and free inodes as the
+    /// files. Stops early if the disk has enough space: at least a quarter as many free bytes and free inodes as the
     /// full reserve holds. Blocks on disk I/O.
     public func releaseForOpeningLogs() throws(FileError) {
         let (steps, directory) = (Self.stepCount / 4, PathName.parent(of: path))

@@ -20,7 +20,7 @@ package enum FailureEvents {
         case exit
     }
 
-    /// A request counts as failed if the node has not answered it within this time. The time is shorter than the
+    /// A request counts as failed if the node has not responded within this time. The time is shorter than the
     /// default request timeout of clients. It is longer than a failover takes. It is also longer than a group
     /// coordinator waits by default between two partition assignments of a group.
     package static let stallTime = Duration.seconds(20)
