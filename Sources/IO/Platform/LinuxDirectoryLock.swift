@@ -25,5 +25,20 @@ public final class LinuxDirectoryLock: DirectoryLock {
         descriptor = Mutex(consume raw)
     }
 
+    /// Returns true if a process holds the lock on `directory`. The method takes no lock and creates no file.
+    ///
+    /// - Throws: `FileError` if the `.lock` file exists but cannot be read.
+    public static func isHeld(on directory: String) throws(FileError) -> Bool {
+        let path = "\(directory)/.lock"
+        let opened = unsafe martlet_open(path, O_RDONLY, 0)
+        if opened == -ENOENT { return false }
+        let file = OwnedDescriptor(adopting: Int32(try checked(Int64(opened), "open", path)))
+        var conflict = flock()
+        conflict.l_type = Int16(F_WRLCK)
+        let result = unsafe fcntl(file.raw, F_GETLK, &conflict)
+        try checked(Int64(result < 0 ? -errno : 0), "test the lock", path)
+        return conflict.l_type != Int16(F_UNLCK)
+    }
+
     public func release() { descriptor.withLock { $0 = nil } }
 }

@@ -307,6 +307,9 @@ class JournalPowerLoss(unittest.TestCase):
     def test_replay_journal_restores_the_segments_that_kafka_would_read(self):
         load = self.begin()
         self.wait_for_journaled_commits(load)
+        # A paused node holds its lock, but does not write to its journal, like a node whose clients are idle.
+        self.node.pause()
+        self.assertEqual(self.journal_findings(), [], "the journal of a running node needs no replay")
         self.node.kill()
         self.assertEqual(self.journal_findings(), ["error"], "a killed node has records only in its journal")
         self.restart()

@@ -1,6 +1,6 @@
 public import Bytes
 public import Journaling
-public import Model
+internal import Model
 public import Ports
 
 /// The write-ahead journal of a log directory, which is stored in the file `martlet.journal`. All methods block on disk
@@ -91,15 +91,6 @@ public struct JournalFile: Sendable {
         throws(LogError) -> Bool
     {
         try JournalFile(in: directory, .read, on: fileSystem)?.header != nil
-    }
-
-    /// Returns the time of the last write to the journal of `directory`, or nil if the directory has no journal.
-    public static func modificationTime(in directory: String, on fileSystem: any FileSystem)
-        throws(LogError) -> Timestamp?
-    {
-        let path = PathName.join(directory, name)
-        guard fileSystem.exists(path) else { return nil }
-        return try onDisk { () throws(FileError) in try fileSystem.modificationTime(path) }
     }
 
     /// Empties a journal that is not open, or creates an empty journal. The caller must have replayed the journal's

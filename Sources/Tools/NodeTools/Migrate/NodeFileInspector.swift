@@ -57,11 +57,13 @@ struct NodeFileInspector: Sendable {
                     remedy: .correctCheckOptions))
         }
         findings += node.logDirectories.filter(host.fileSystem.exists).flatMap(messageFormats)
-        let logDirectories = node.logDirectories.filter(host.fileSystem.exists)
-        findings += logDirectories.compactMap { journalFinding(in: $0, among: logDirectories) }
         // The startup checks stop at their first error, which would repeat one of the errors above.
-        guard !findings.contains(where: { $0.severity == .error }) else { return findings }
-        return findings + startupFindings(of: node)
+        if !findings.contains(where: { $0.severity == .error }) {
+            findings += startupFindings(of: node)
+        }
+        let logDirectories = node.logDirectories.filter(host.fileSystem.exists)
+        return findings
+            + logDirectories.compactMap { journalFinding(in: $0, among: logDirectories) }
     }
 
     /// Reads the file. If its variables cannot be resolved, the method returns the file as it is, and the failure.
@@ -136,21 +138,15 @@ struct NodeFileInspector: Sendable {
         }
     }
 
-    /// Returns an error finding if a stopped Martlet node has records that are only in its write-ahead journal and not
-    /// in its log segments. Apache Kafka does not read the journal, so it would lack these records.
+    /// Returns an error finding if a stopped Martlet node has left a log directory that is not ready for Apache Kafka.
+    /// Kafka does not read the write-ahead journal, and does not start on a directory that has a `KafkaGuard`.
     private func journalFinding(in directory: String, among directories: [String]) -> HealthFinding?
     {
-        let fileSystem = host.fileSystem
-        func lastWrite() throws(LogError) -> Timestamp? {
-            try JournalFile.modificationTime(in: directory, on: fileSystem)
-        }
-        do throws(LogError) {
-            let before = try lastWrite()
+        do {
+            // The journal of a running node normally has such records, and a clean stop writes them to the segments.
+            guard try !LinuxDirectoryLock.isHeld(on: directory) else { return nil }
             let recovery = try JournalRecovery(
-                of: directory, among: directories, isDryRun: true, on: fileSystem)
-            // If the journal file changed during the check, the node is running. Report nothing in that case, because
-            // this check applies only to a stopped node.
-            guard try lastWrite() == before else { return nil }
+                of: directory, among: directories, isDryRun: true, on: host.fileSystem)
             if let problem = recovery.problem {
                 return HealthFinding(
                     .error, "journal", "The logs in \(directory) may lack acknowledged records.",
@@ -158,12 +154,16 @@ struct NodeFileInspector: Sendable {
                     remedy: .restartBeforeRollback
                 )
             }
-            guard !recovery.restoredLogs.isEmpty else { return nil }
+            let restored = recovery.restoredLogs
+            guard !restored.isEmpty || KafkaGuard(in: directory, on: host.fileSystem).exists else {
+                return nil
+            }
             return HealthFinding(
                 .error, "journal",
                 "Kafka cannot start on \(directory) before its journal is replayed.",
-                evidence:
-                    "the newest records are only in the journal: \(abbreviatedList(recovery.restoredLogs))",
+                evidence: restored.isEmpty
+                    ? "the directory still has its guard, \(KafkaGuard.name)"
+                    : "the newest records are only in the journal: \(abbreviatedList(restored))",
                 remedy: .replayJournal(of: path))
         } catch {
             return HealthFinding(

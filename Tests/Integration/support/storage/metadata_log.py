@@ -1,6 +1,7 @@
 """Appends records to the metadata log of a stopped node, and provides a base class for tests that do so."""
 
 import hashlib
+import json
 import os
 import struct
 import subprocess
@@ -61,8 +62,13 @@ class NodeCase(unittest.TestCase):
         """`is_predicted` is false if `migrate check` needs the running cluster to find the cause."""
         before = fingerprint(self.data)
         if is_predicted:
-            checked = run("migrate", "check", "--config", self.node.config, check=False)
+            checked = run("migrate", "check", "--json", "--config", self.node.config, check=False)
             self.assertEqual(checked.returncode, 3, checked.stdout + checked.stderr)
+            # The check `journal` fails for every node that was killed.
+            errors = {
+                found["check"] for found in json.loads(checked.stdout)["findings"] if found["severity"] == "error"
+            }
+            self.assertTrue(errors - {"journal"}, checked.stdout)
         done = subprocess.run([BINARY, "server-start", self.node.config], capture_output=True, text=True, timeout=60)
         self.assertEqual(done.returncode, 1, done.stderr)
         for word in (*words, "No file was changed."):
