@@ -82,6 +82,31 @@ class SingleNode(MissingSegmentsCase):
         restart(self.node)
         self.wait_until_healthy()
 
+    def test_a_copy_of_only_the_partition_directories_is_not_ready(self):
+        self.kill_with_a_record_only_in_the_journal()
+        shutil.rmtree(self.directory / GUARD)
+        for path in self.directory.iterdir():
+            if path.is_file() and path.name != "meta.properties":
+                path.unlink()
+        refused = replay_journal(self.node)
+        self.assertEqual(refused.returncode, 1, refused.stdout)
+        self.assertIn("orders-0 may lack acknowledged records", refused.stderr)
+        self.assertTrue(is_guarded(self.directory))
+
+    def test_offline_tools_report_a_killed_node_until_its_journal_is_replayed(self):
+        def reports():
+            checked = run("migrate", "check", "--config", self.node.config, check=False)
+            dumped = run("dump-log", "--files", segments(self.node)[0])
+            return ["replay-journal" in text for text in (checked.stdout, dumped.stderr)]
+
+        write(self.bootstrap, "orders", range(2))
+        self.node.wait_for_write_back()
+        self.assertEqual(reports(), [False, False])
+        self.node.kill()
+        self.assertEqual(reports(), [True, True])
+        self.assertEqual(replay_journal(self.node).returncode, 0)
+        self.assertEqual(reports(), [False, False])
+
     def test_a_journal_that_is_missing_after_a_clean_stop_is_not_a_loss(self):
         write(self.bootstrap, "orders", range(3))
         self.node.terminate()

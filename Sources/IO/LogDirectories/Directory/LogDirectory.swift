@@ -60,14 +60,20 @@ public final class LogDirectory: Sendable {
                 """
         case .notFound:
             return "\(path) does not exist. Format it with `martlet storage format`."
-        case .notPermitted, .readOnly:
-            return "\(path) cannot be written (\(error.reason)). Correct its owner or permissions."
+        case .notPermitted:
+            return
+                "\(path) cannot be written (\(error.description)). Correct the owner or the permissions."
+        case .readOnly:
+            return
+                "\(path) cannot be written (\(error.reason)). Check the disk, and mount it for writing."
         case .noSpace:
             return "\(path) is on a full disk (\(error.reason)). Free disk space or move log.dirs."
         case .tooManyOpenFiles:
             return "\(path): too many open files. Raise the process's limit (ulimit -n)."
         case .alreadyExists, .failed:
-            return "\(path): \(error.description). Check the disk, or remove it from log.dirs."
+            return
+                "\(path): \(error.description). Check the disk. If the directory does not contain the "
+                + "metadata log, you can instead remove the directory from log.dirs."
         }
     }
 

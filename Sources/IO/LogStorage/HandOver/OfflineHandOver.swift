@@ -101,12 +101,26 @@ public struct OfflineHandOver {
     }
 
     private mutating func takeOver(_ directory: LogDirectory, _ id: DirectoryID) throws(LogError) {
-        contents[directory.path] = try directory.readContents()
-        guard try directory.isReadyForKafka() else {
+        let found = try directory.readContents()
+        contents[directory.path] = found
+        guard try directory.isReadyForKafka(), !isIncompleteCopy(found, of: directory) else {
             return try directory.createGuard(salt: UInt32(truncatingIfNeeded: random()))
         }
         outcomes[directory.path] = .alreadyReady
         replayedJournals.insert(id)
+    }
+
+    /// Returns true if the directory has logs that Martlet has written, but has neither a journal nor a guard, and
+    /// nothing shows that Martlet has stopped cleanly or that Apache Kafka has used the logs since. A copy of only the
+    /// partition directories looks like that, and may lack the records that were in the journal.
+    private func isIncompleteCopy(_ found: LogDirectory.Contents, of directory: LogDirectory)
+        -> Bool
+    {
+        let wasUsedByKafka = found.wasWrittenByKafka && !found.recoveryPoints.isEmpty
+        return !found.wasUsedByMartlet && found.cleanShutdown == nil && !wasUsedByKafka
+            && found.logs.contains {
+                directory.fileSystem.exists(PathName.join($0.path, ManifestFile.name))
+            }
     }
 
     private mutating func replayJournal(of directory: LogDirectory, _ id: DirectoryID)

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import LogStorage
 internal import Model
 internal import Platform
 internal import Ports
@@ -41,7 +42,7 @@ package enum DumpLogSegments: Tool {
                 case "log", "checkpoint":
                     var dump = LogDump(file, path: path, options: options, output: host.output)
                     try dump.run()
-                    problems += dump.problems
+                    problems += try dump.problems + journalWarnings(for: path, host)
                 case "index", "timeindex":
                     var dump = IndexDump(file, path: path, options: options, host: host)
                     try dump.run()
@@ -60,6 +61,23 @@ package enum DumpLogSegments: Tool {
         }
         for problem in problems { host.output.error(problem) }
         return code
+    }
+
+    /// Returns a warning if `path` is a segment of a node that has not stopped cleanly. The newest records of such a
+    /// node can be only in its journal.
+    private static func journalWarnings(for path: String, _ host: ToolContext) throws(FileError)
+        -> [String]
+    {
+        let log = PathName.parent(of: absolute(path))
+        let directory = PathName.parent(of: log)
+        guard !log.hasSuffix(TopicPartition.metadata.description),
+            KafkaGuard(in: directory, on: host.fileSystem).exists,
+            try !LinuxDirectoryLock.isHeld(on: directory)
+        else { return [] }
+        return [
+            "Warning: the node has not stopped cleanly, so \(path) can lack records that are only in the journal. "
+                + "Start the node, or run `martlet storage replay-journal`, to write these records to the segments."
+        ]
     }
 
     private static func open(
