@@ -80,6 +80,16 @@ public enum HostProcess {
     /// The ID of the parent process. The ID changes when the parent exits, because another process adopts this process.
     public static var parentID: Int32 { getppid() }
 
+    /// True if this process runs as root.
+    public static var isRoot: Bool { geteuid() == 0 }
+
+    /// Returns the ID of the user who owns the file or directory at `path`.
+    public static func ownerID(of path: String) throws(Errno) -> UInt32 {
+        var fileStatus = stat()
+        guard unsafe stat(path, &fileStatus) == 0 else { throw Errno(errno) }
+        return fileStatus.st_uid
+    }
+
     /// Sends SIGTERM to another process.
     public static func terminate(_ process: Int32) throws(Errno) {
         try Errno.check(martlet_kill(process, SIGTERM))

@@ -6,6 +6,7 @@
 import os
 import pathlib
 import shutil
+import unittest
 
 from support.cluster import Cluster, run
 from support.storage.missing_segments import SIZE, MissingSegmentsCase, remove_with_indexes, segments
@@ -58,6 +59,16 @@ class SingleNode(MissingSegmentsCase):
         restart(self.node)
         self.assertEqual(read(self.bootstrap, "orders"), [0, 1, 2])
         self.assertNotRegex(self.node.tail(100_000), "directoryIgnored|guardKept|logUnconfirmed")
+
+    @unittest.skipUnless(os.geteuid() == 0, "only root can change the owner of a directory")
+    def test_the_command_refuses_to_run_as_root_if_the_node_ran_as_another_user(self):
+        self.kill_with_a_record_only_in_the_journal()
+        os.chown(self.directory / GUARD, 65534, 65534)
+        files = sorted(self.directory.rglob("*"))
+        refused = replay_journal(self.node)
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn("as the user with ID 65534", refused.stderr)
+        self.assertEqual(sorted(self.directory.rglob("*")), files)
 
     def test_a_copy_without_hidden_files_keeps_the_records_of_the_journal(self):
         self.kill_with_a_record_only_in_the_journal()
