@@ -184,6 +184,7 @@ enum ServerStart {
         for loop in dataLoops + [metadataLoop, quorumLoop] { try loop.start() }
         try controllerLoop?.start()
         try httpLoop?.start()
+        IdleHeapTrimmer.start(on: metadataLoop)
         metadataLoop.join()
         child.supervisor.stop()
         return Self.status.withLock { $0 ?? 1 }

@@ -1,0 +1,34 @@
+internal import CPlatform
+internal import Model
+public import Ports
+
+/// A timer that returns the allocator's free pages to the kernel when the process has become idle.
+///
+/// By itself, glibc returns only the free memory at the top of a heap. A burst of small allocations, such as the
+/// batches in the logs' in-memory tails, would therefore stay resident long after the batches were freed.
+public enum IdleHeapTrimmer {
+    private static let interval = Duration.seconds(10)
+    /// The process counts as idle if it has used less than this CPU time in one interval.
+    private static let idleCPUTimeMax = Duration.milliseconds(200)
+    /// The growth of the resident set since the previous trim that justifies another trim.
+    private static let growthBytesMin = 4 << 20
+
+    /// Starts the periodic checks on `loop`. Any thread may call this method.
+    public static func start(on loop: any EventLoop) {
+        loop.post { scheduleCheck(on: loop, residentBytesAfterTrim: 0) }
+    }
+
+    private static func scheduleCheck(on loop: any EventLoop, residentBytesAfterTrim: Int) {
+        let began = martlet_cpu_nanoseconds()
+        loop.scheduleTimer(at: loop.now + interval) {
+            var baseline = residentBytesAfterTrim
+            let isIdle = Duration.nanoseconds(martlet_cpu_nanoseconds() - began) < idleCPUTimeMax
+            // A failed measurement returns a negative error number, which skips the trim.
+            if isIdle, Int(martlet_resident_bytes()) >= baseline + growthBytesMin {
+                _ = martlet_trim_heaps()
+                baseline = max(0, Int(martlet_resident_bytes()))
+            }
+            scheduleCheck(on: loop, residentBytesAfterTrim: baseline)
+        }
+    }
+}
