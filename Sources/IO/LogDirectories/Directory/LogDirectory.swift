@@ -121,7 +121,7 @@ public final class LogDirectory: Sendable {
         public var files: [String] = []
         /// True if the directory has a journal, or the subdirectory with which Martlet keeps Apache Kafka from starting
         /// (see `KafkaGuard`).
-        var wasUsedByMartlet = false
+        package var wasUsedByMartlet = false
         /// True if the directory has a `KafkaGuard` subdirectory, which keeps Apache Kafka from starting. A guard
         /// therefore proves that Kafka has not changed the logs since Martlet wrote the directory's journal.
         public var hasGuard = false
