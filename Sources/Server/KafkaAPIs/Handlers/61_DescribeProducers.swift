@@ -65,7 +65,7 @@ enum DescribeProducersHandler {
             return result
         }
         guard !partition.isOffline else {
-            result.error = .kafkaStorageError
+            result.error = replicaManager.offlineReplicaError
             return result
         }
         result.producers = (partition.log.producers?.sortedEntries ?? []).map(producerState)

@@ -27,7 +27,7 @@ extension Partition {
     ) -> AppendOutcome {
         replicaManager.appendWorkBudget.work += AppendWorkBudget.workPerBatch
         guard !isOffline, !directory.isOffline else {
-            return .rejected(.failure(.kafkaStorageError))
+            return .rejected(.failure(replicaManager.offlineReplicaError))
         }
         // Binding `leader` itself would copy the whole state machine for every batch.
         guard let epoch = leader?.leaderEpoch else {

@@ -20,7 +20,7 @@ extension Partition {
     package func validateEpochAndRole(
         currentLeaderEpoch: LeaderEpoch, to reader: FetchClient? = nil
     ) -> FetchPartitionResult? {
-        if isOffline { return .failure(.kafkaStorageError) }
+        if isOffline { return .failure(replicaManager.offlineReplicaError) }
         if currentLeaderEpoch != .none {
             if currentLeaderEpoch < assigned.leaderEpoch {
                 return .failure(.fencedLeaderEpoch, leader: currentLeader)

@@ -70,7 +70,8 @@ package final class Partition {
     var isMeasured = false
     /// True while the `flush.ms` timer is scheduled.
     private var isFlushArmed = false
-    /// True after the log directory has failed. Reads and writes then return KAFKA_STORAGE_ERROR.
+    /// True after the log directory has failed or the log was closed. Reads and writes then return
+    /// `ReplicaManager.offlineReplicaError`.
     package private(set) var isOffline = false
 
     init(

@@ -69,6 +69,12 @@ package final class ReplicaManager {
         topicSettings = TopicSettingsCache(context: context)
     }
 
+    /// The error for a request to an offline replica. A stopping broker closes its logs while its connections are still
+    /// open. No disk has failed in that case, so the broker returns the same error as after its leadership has moved.
+    package var offlineReplicaError: ErrorCode {
+        context.isClosed ? .notLeaderOrFollower : .kafkaStorageError
+    }
+
     /// Returns the error for a partition that this shard does not host: it is unknown, offline or on another broker.
     package func missingPartitionResult(of key: PartitionKey) -> FetchPartitionResult {
         guard let topic = context.image.topic(key.topicID),

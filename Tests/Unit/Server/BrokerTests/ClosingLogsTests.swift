@@ -98,6 +98,28 @@ struct ClosingLogsTests {
         #expect([directory.kafkaGuard.exists, disk.exists("/data/\(name)")] == [isKept, isKept])
     }
 
+    /// Returns the errors with which the first partition rejects a write and a read.
+    private func errorsOfRequests() throws -> [ErrorCode?] {
+        let partition = try #require(shard.replicaManager.partitionsInOrder.first)
+        let part = PartitionProduceRequest(
+            index: 0, key: partition.key, records: try VirtualReplica.batch(of: 1, from: 0))
+        guard case .rejected(let write) = partition.append(part, acknowledgement: .all, version: 9)
+        else { return [] }
+        return [write.error, partition.validateEpochAndRole(currentLeaderEpoch: .none)?.error]
+    }
+
+    @Test func `a request after the logs were closed fails with NOT_LEADER_OR_FOLLOWER`() throws {
+        stop()
+        #expect(try errorsOfRequests() == [.notLeaderOrFollower, .notLeaderOrFollower])
+    }
+
+    @Test func `a request to an offline replica of a running broker fails with a storage error`()
+        throws
+    {
+        shard.replicaManager.partitionsInOrder[0].goOffline()
+        #expect(try errorsOfRequests() == [.kafkaStorageError, .kafkaStorageError])
+    }
+
     @Test func `the clean shutdown marker is written once all logs are durable`() throws {
         stop()
         disk.crash()
