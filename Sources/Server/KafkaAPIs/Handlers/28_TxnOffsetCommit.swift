@@ -58,7 +58,7 @@ enum TxnOffsetCommitHandler {
     static func clientError(_ error: ErrorCode, to version: Int16) -> ErrorCode {
         switch error {
         // After COORDINATOR_LOAD_IN_PROGRESS the producer retries without looking up the coordinator again.
-        case .notEnoughReplicas, .coordinatorLoadInProgress:
+        case .notEnoughReplicas, .concurrentTransactions, .coordinatorLoadInProgress:
             version < loadingVersion ? .coordinatorNotAvailable : .coordinatorLoadInProgress
         case .producerFenced: .invalidProducerEpoch
         case .transactionAbortable where version < abortableVersion: .invalidTxnState

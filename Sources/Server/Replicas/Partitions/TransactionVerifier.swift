@@ -101,8 +101,10 @@ package final class TransactionVerifier {
                 upTo: context.brokerSettings.duration("add.partitions.to.txn.retry.backoff.ms"))
         held[key]?.failures += 1
         guard next <= pending.deadline else {
-            // All producers retry NOT_ENOUGH_REPLICAS without looking for another leader.
-            release(key, .notEnoughReplicas)
+            // As in Kafka, only a KIP-890 producer receives CONCURRENT_TRANSACTIONS. The other errors become
+            // NOT_ENOUGH_REPLICAS, which all producers retry without looking for another leader.
+            let keepsError = code == .concurrentTransactions && pending.verification.addsPartition
+            release(key, keepsError ? code : .notEnoughReplicas)
             return
         }
         context.loop.scheduleTimer(at: next) { [weak self] in self?.sendRequest(key) }
