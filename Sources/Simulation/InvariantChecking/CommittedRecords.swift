@@ -65,6 +65,12 @@ struct CommittedRecords {
         return nil
     }
 
+    /// Returns true if compaction may remove all committed records in `range`.
+    func mayAllBeRemoved(in range: Range<Offset>) -> Bool {
+        records[firstIndex(from: range.lowerBound)..<firstIndex(from: range.upperBound)]
+            .allSatisfy(mayBeRemoved)
+    }
+
     /// Returns true if compaction may remove the record. The result is always true for tombstones and transactional
     /// records, whose removal depends on the time and on the transaction's outcome. The checks of `read_committed`
     /// consumers cover those records instead.

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import LogStorage
-internal import Model
-internal import SimulatedIO
+package import Model
+package import SimulatedIO
 
 /// The invariants for a rollback to Apache Kafka. After a node's Martlet process has ended, they check that Kafka could
 /// safely start on the node's disk (decision 0508).
@@ -9,7 +9,7 @@ struct HandOverInvariants {
     let disks: NodeDiskRegistry
     let violationLog: ViolationLog
 
-    func check(_ disk: SimulatedDisk, of node: BrokerID, hasLostPower: Bool) {
+    func check(_ disk: SimulatedDisk, of node: BrokerID, isRecovered: Bool) {
         // Skip the checks if the disk ignores fsync, or if fault injection has damaged or removed a file. A wrong file
         // on such a disk does not prove a bug, because the node may have written the file correctly.
         guard !disks.wasCorrupted(node), disk.removalCount == 0, !disks.ignoresFsync(node) else {
@@ -17,7 +17,7 @@ struct HandOverInvariants {
         }
         // Skip this check after a power loss. The metadata log's leader epoch checkpoint is not synced immediately, so
         // a power loss can undo the latest change of that file.
-        if !hasLostPower, let problem = problemOfMetadataLog(on: disk, of: node) {
+        if isRecovered, let problem = problemOfMetadataLog(on: disk, of: node) {
             violationLog.report(.metadataEpochsAreCheckpointed, "node \(node.rawValue): \(problem)")
         }
         for path in disks.directories {
@@ -130,5 +130,19 @@ struct HandOverInvariants {
         return wrong.map {
             "has a leader epoch checkpoint that contradicts the batch \($0.description)"
         }
+    }
+}
+
+extension InvariantChecker {
+    /// Checks that Apache Kafka could safely start on the disk of a node whose process has just ended.
+    ///
+    /// - Parameter isRecovered: False if the node has not started successfully since its latest power loss.
+    package func processEnded(
+        on node: BrokerID, _ disk: SimulatedDisk, hasLostPower: Bool, isRecovered: Bool
+    ) {
+        partitions.disks.processEnded(on: node)
+        if hasLostPower { onPowerLoss() }
+        HandOverInvariants(disks: partitions.disks, violationLog: partitions.violations)
+            .check(disk, of: node, isRecovered: isRecovered)
     }
 }

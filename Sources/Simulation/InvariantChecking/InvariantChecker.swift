@@ -153,14 +153,6 @@ public final class InvariantChecker {
         partitions.exempt(node)
     }
 
-    /// Checks that Apache Kafka could safely start on the disk of a node whose process has just ended.
-    package func processEnded(on node: BrokerID, _ disk: SimulatedDisk, hasLostPower: Bool) {
-        disks.processEnded(on: node)
-        if hasLostPower { onPowerLoss() }
-        HandOverInvariants(disks: disks, violationLog: violationLog)
-            .check(disk, of: node, hasLostPower: hasLostPower)
-    }
-
     /// Records that a node's disk ignores fsync. The checker then treats all written data as durable, so the node must
     /// not lose power.
     public func markFsyncIgnored(_ node: BrokerID) { disks.markFsyncIgnored(node) }

@@ -80,9 +80,10 @@ final class NodeDiskRegistry {
 
     /// Returns the logs of one log directory that kept batches in memory (a tail) when the checker last observed them.
     func logsWithTails(of node: BrokerID, in directory: String) -> [OnDiskLogView] {
-        logs.filter {
-            $1.tailBytes > 0 && $0.node == node && PathName.parent(of: $0.path) == directory
-        }.map(\.value)
+        let prefix = "\(directory)/".utf8
+        return logs.compactMap { key, log in
+            key.node == node && log.tailBytes > 0 && key.path.utf8.starts(with: prefix) ? log : nil
+        }
     }
 
     /// Returns whether the node is blocked on its disk, in which case it does not process incoming messages.

@@ -22,6 +22,13 @@ extension PartitionInvariants {
             track.divergedReplicas[node] ?? Offset(.max))
         let start = max(after.logEndOffset, track.committed.start)
         guard start < intactEnd else { return }
+        // After an unclean election, the truncation offset can be in a compacted part of the log. The log then ends
+        // with its last remaining batch, which is below that offset if compaction has removed the batches in between.
+        if intactEnd == track.divergedReplicas[node], after.logEndOffset > after.logStartOffset,
+            track.committed.records?.mayAllBeRemoved(in: start..<intactEnd) == true
+        {
+            return
+        }
         violations.report(
             .intactCopiesSurvive,
             "\(track.name): node \(node.rawValue) truncated its intact copy of the committed records "

@@ -55,6 +55,8 @@ public final class SimulatedNode: @unchecked Sendable {
     private(set) var metrics = Metrics()
     /// True while the node serves clients.
     public private(set) var isServing = false
+    /// True from a power loss until the node has started successfully, and has therefore recovered its metadata log.
+    private var needsRecoveryFromPowerLoss = false
     /// The error with which the node exited on its own, or nil.
     public private(set) var failure: String?
 
@@ -218,6 +220,7 @@ public final class SimulatedNode: @unchecked Sendable {
                 serving: { [weak self] in self?.isServing = true },
                 failed: { [weak self] cause in self?.failed(process, cause) })
             servers.append((server, loops))
+            needsRecoveryFromPowerLoss = false
             if !isDuplicate { watch(server, dataLoops, metadataLoop, quorumLoop) }
         } catch {
             failed(process, error.description)
@@ -383,7 +386,11 @@ public final class SimulatedNode: @unchecked Sendable {
 
     private func ended(hasLostPower: Bool = false) {
         disk.cancelPowerFailure()
-        if !isDuplicate { checker.processEnded(on: id, disk, hasLostPower: hasLostPower) }
+        if hasLostPower { needsRecoveryFromPowerLoss = true }
+        if !isDuplicate {
+            checker.processEnded(
+                on: id, disk, hasLostPower: hasLostPower, isRecovered: !needsRecoveryFromPowerLoss)
+        }
         process = nil
         isServing = false
         isController = false

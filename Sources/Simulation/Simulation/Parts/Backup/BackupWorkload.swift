@@ -2,6 +2,7 @@ internal import BackupCore
 internal import BackupRuntime
 internal import Bytes
 internal import ClientRuntime
+internal import LogStorage
 internal import Model
 internal import Ports
 internal import SimulatedIO
@@ -294,13 +295,17 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
         for node in cluster.nodes {
             let fileSystem = SimulatedFileSystem(
                 node.disk, SimulatedProcess(host: "reader", time: cluster.time))
+            node.kill()
+            // The newest records of a killed node are only in its journals.
+            for directory in node.directories {
+                _ = try JournalRecovery(of: directory, among: node.directories, on: fileSystem)
+            }
             for name in bank.accounts + [TopicPartition(BankApplication.audit, 0)] {
                 for path in node.directories.map({ "\($0)/\(name)" }).filter(fileSystem.exists) {
                     let log = try RestoredLog(in: path, on: fileSystem)
                     if log.end >= logs[name]?.end ?? .zero { logs[name] = log }
                 }
             }
-            node.kill()
         }
         return logs
     }
