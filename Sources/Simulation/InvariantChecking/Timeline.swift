@@ -7,7 +7,7 @@ public final class Timeline: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
     /// The maximum number of lines that the timeline retains.
-    static let linesMax = 20_000
+    static let linesMax = 200_000
 
     /// Whether the timeline records new lines.
     public var isRecording = true

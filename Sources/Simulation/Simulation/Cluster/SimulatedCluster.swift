@@ -16,6 +16,8 @@ public final class SimulatedCluster {
     public let nodes: [SimulatedNode]
     /// The nodes that `addDuplicate` created. They are not members of the cluster.
     private(set) var duplicates: [SimulatedNode] = []
+    /// Returns true if the faults have left a partition without a leader until an operator elects a replica.
+    var needsOperator: () -> Bool = { false }
     private var random: PRNG
     private var clientCount = 0
 

@@ -99,13 +99,15 @@ extension SimulatedCluster {
         expect(.clusterRecovers, "timed out waiting until \(expectation)", condition)
     }
 
-    /// Starts the nodes that are down, and waits until all replicas are in sync or `needsOperator` returns true.
+    /// Starts the nodes that are down, and waits until all replicas are in sync. The wait also ends, with the result
+    /// false and without a violation, if `needsOperator` still returns true after three seconds.
     @discardableResult
-    func waitUntilHealthy(unless needsOperator: () -> Bool = { false }) -> Bool {
+    func waitUntilHealthy() -> Bool {
+        let decisionTime = time.now + .seconds(3)
         let hasEnded = expect(.clusterRecovers, checker.unhealthyReason ?? "a node does not serve")
         {
             if nodes.contains(where: { !$0.isRunning }) { healAllFaults() }
-            return isHealthy || needsOperator()
+            return isHealthy || time.now > decisionTime && needsOperator()
         }
         return hasEnded && isHealthy
     }

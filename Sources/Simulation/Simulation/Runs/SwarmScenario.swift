@@ -30,6 +30,7 @@ final class SwarmScenario {
             of: cluster, durablePartitions: messages.partitions,
             corruptiblePartitions: messages.partitions, faults: Set(selection.faults))
         oracle = HealthOracle(watching: [messages], on: cluster)
+        cluster.needsOperator = { [weak injector] in injector?.needsUncleanElection ?? false }
         injector.onBitFlip = { _ in if !cluster.isChosen(oneIn: 4) { messages.readAgain() } }
         var parts: [any SwarmPart] = [injector, records]
         if selection.has(.transactions) {
@@ -176,10 +177,7 @@ final class SwarmScenario {
         for part in parts { part.heal() }
         // A killed broker stays in the ISR until the controller fences it, so the cluster looks healthy at first.
         cluster.time.advance(.milliseconds(500))
-        let decisionTime = cluster.time.now + .seconds(3)
-        return cluster.waitUntilHealthy {
-            cluster.time.now > decisionTime && injector.needsUncleanElection
-        }
+        return cluster.waitUntilHealthy()
     }
 
     // MARK: Verification
