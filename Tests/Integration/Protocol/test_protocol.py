@@ -476,6 +476,20 @@ class Protocol(unittest.TestCase):
             [(leader, "127.0.0.1", self.cluster.port(leader))],
         )
 
+    def test_fetch_before_v16_does_not_name_the_current_leader(self):
+        # These versions cannot return the leader's endpoint, and kafka-python stalls on a leader without an endpoint.
+        topic = self.id().split(".")[-1]
+        self.cluster.create_topic(topic, 1, 2)
+        self.write(topic, 1)
+        described = self.described(topic)
+        self.ids[topic] = described.topic_id
+        stranger = next(n for n in self.cluster.nodes if n not in described.partitions[0].replica_nodes)
+        connection = self.connect(stranger)
+        for version in (12, 15):
+            part = self.parts(self.fetch(connection, topic, {0: {}}, version=version))[0]
+            self.assertEqual(part.error_code, NOT_LEADER)
+            self.assertIsNone(part.current_leader)
+
     def test_fetch_from_a_diverged_log_returns_the_diverging_epoch(self):
         topic = self.topic()
         self.write(topic, 3)

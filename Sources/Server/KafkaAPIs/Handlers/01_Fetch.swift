@@ -18,7 +18,7 @@ internal import WireMessages
 /// - v12: adds the last fetched epoch to detect log divergence (KIP-595).
 /// - v13: identifies topics by ID (KIP-516).
 /// - v15: adds the follower's broker epoch (KIP-903).
-/// - v16: returns the endpoint of the current leader (KIP-951).
+/// - v16: returns the current leader and its endpoint after a leader change (KIP-951).
 /// - v18: adds the follower's high watermark (KIP-1166).
 enum FetchHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {

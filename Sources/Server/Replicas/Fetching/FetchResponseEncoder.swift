@@ -38,6 +38,11 @@ package struct FetchResponseEncoder: ~Copyable {
 
     private let version: Int16
     private var isFlexible: Bool { version >= 12 }
+    /// True if the response names the current leader and its endpoint after a leader change (KIP-951).
+    ///
+    /// The schema has the current leader from v12, but Kafka's brokers set that field only from v16, which adds the
+    /// endpoint. kafka-python uses v12, and stops fetching from a leader for which it has no endpoint.
+    private var includesCurrentLeader: Bool { version >= 16 }
     private var frame: FrameWriter
 
     private init(version: Int16, capacity: Int, correlationID: Int32) {
@@ -126,7 +131,8 @@ package struct FetchResponseEncoder: ~Copyable {
     }
 
     private mutating func writePartitionTaggedFields(_ result: FetchPartitionResult) {
-        let tags = (result.divergingEpoch == nil ? 0 : 1) + (result.currentLeader == nil ? 0 : 1)
+        let currentLeader = includesCurrentLeader ? result.currentLeader : nil
+        let tags = (result.divergingEpoch == nil ? 0 : 1) + (currentLeader == nil ? 0 : 1)
         frame.writer.unsignedVarint(UInt32(tags))
         if let diverging = result.divergingEpoch {
             frame.writer.unsignedVarint(0)
@@ -135,7 +141,7 @@ package struct FetchResponseEncoder: ~Copyable {
             frame.writer.int64(diverging.offset.rawValue)
             frame.writer.unsignedVarint(0)
         }
-        if let leader = result.currentLeader {
+        if let leader = currentLeader {
             frame.writer.unsignedVarint(1)
             frame.writer.unsignedVarint(9)
             frame.writer.int32(leader.id.rawValue)
@@ -146,7 +152,7 @@ package struct FetchResponseEncoder: ~Copyable {
 
     private mutating func nodes(_ nodes: [Node]) {
         guard isFlexible else { return }
-        guard version >= 16, !nodes.isEmpty else {
+        guard includesCurrentLeader, !nodes.isEmpty else {
             frame.writer.unsignedVarint(0)
             return
         }

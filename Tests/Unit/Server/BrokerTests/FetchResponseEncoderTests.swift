@@ -54,7 +54,8 @@ struct FetchResponseRendererTests {
                 partition.divergingEpoch.epoch = end.epoch.rawValue
                 partition.divergingEpoch.endOffset = end.offset.rawValue
             }
-            if version >= 12, let leader = result.currentLeader {
+            // As in Kafka, the response names the leader only in the versions that also have the leader's endpoint.
+            if version >= 16, let leader = result.currentLeader {
                 partition.currentLeader.leaderID = leader.id.rawValue
                 partition.currentLeader.leaderEpoch = leader.epoch.rawValue
             }
