@@ -14,7 +14,7 @@ extension LogScrubber {
         let partition = run.partition
         clearSuspectedRanges(run)
         guard !partition.isOffline, partition.log.containsSegment(run.scan) else {
-            scrubNext(in: partition.directory)
+            scrubNext(in: run.directory)
             return
         }
         let isFirstReport = findings.add(
@@ -168,7 +168,7 @@ extension LogScrubber {
                 partition.removeCorruptRange(at: corruption.offset)
             }
         }
-        scrubNext(in: partition.directory)
+        scrubNext(in: run.directory)
     }
 
     /// Clears the recorded faults of a partition whose log was replaced with an intact copy, and reports its corrupt

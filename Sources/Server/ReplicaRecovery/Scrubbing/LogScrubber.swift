@@ -19,14 +19,19 @@ final class LogScrubber {
     /// The state of the scrubber's integrity check of one log segment.
     final class SegmentScrub {
         let partition: Partition
+        /// The log directory whose next check waits for this check. The partition can move to another directory before
+        /// this check ends.
+        let directory: LogDirectoryHandle
         var scan: SegmentIntegrityScan
         var repair: SegmentRepair?
         /// The leader epoch in which the repair began.
         var leaderEpoch = LeaderEpoch.none
         var comparison: SegmentComparison?
 
-        init(_ partition: Partition, _ scan: SegmentIntegrityScan) {
+        init(_ partition: Partition, _ scan: SegmentIntegrityScan, in directory: LogDirectoryHandle)
+        {
             self.partition = partition
+            self.directory = directory
             self.scan = scan
         }
     }
@@ -135,7 +140,7 @@ final class LogScrubber {
                 continue
             }
             urgent.removeAll { $0 == segment }
-            return SegmentScrub(partition, scan)
+            return SegmentScrub(partition, scan, in: directory)
         }
         return nil
     }
@@ -190,7 +195,7 @@ final class LogScrubber {
                     from: round.offset, below: partition.highWatermark)
             {
                 rounds[directory.id]?.offset = scan.nextOffset
-                let run = SegmentScrub(partition, scan)
+                let run = SegmentScrub(partition, scan, in: directory)
                 runs[directory.id] = run
                 step(run)
                 return
@@ -246,12 +251,12 @@ final class LogScrubber {
             if run.partition.log.containsSegment(run.scan) {
                 _ = run.partition.handleLostSegments()
             }
-            scrubNext(in: run.partition.directory)
+            scrubNext(in: run.directory)
         case .success(.corrupt(let corruption)): handleCorruption(corruption, run)
         case .failure(let error):
             // A read error takes the directory offline, so that the broker stops writing to that disk too.
             run.partition.storageFailed(error)
-            scrubNext(in: run.partition.directory)
+            scrubNext(in: run.directory)
         }
     }
 
@@ -280,10 +285,10 @@ final class LogScrubber {
         // Compacted logs are not compared, because each replica compacts independently.
         guard case .follower(let leader) = partition.role, partition.settings.cleaning == nil,
             !partition.log.isCompacted(from: run.scan.baseOffset)
-        else { return scrubNext(in: partition.directory) }
+        else { return scrubNext(in: run.directory) }
         let connections =
-            connections[partition.directory.id] ?? ReplicaConnectionPool(replicaManager.context)
-        self.connections[partition.directory.id] = connections
+            connections[run.directory.id] ?? ReplicaConnectionPool(replicaManager.context)
+        self.connections[run.directory.id] = connections
         let comparison = SegmentComparison(
             partition, run.scan, leader: leader, replicaManager: replicaManager, over: connections
         ) { [weak self] outcome in
@@ -313,7 +318,7 @@ final class LogScrubber {
                     "from": from.rawValue, "below": end.rawValue,
                 ])
         }
-        scrubNext(in: run.partition.directory)
+        scrubNext(in: run.directory)
     }
 
     func segmentKey(of run: SegmentScrub) -> SegmentKey {

@@ -243,6 +243,38 @@ struct SimulatedClusterTests {
         fixture.finish()
     }
 
+    /// The first scrub round begins after 30 seconds, and the rate limit makes the check of the first segment last
+    /// about four seconds. The replica leaves its log directory during that check, and returns after the check.
+    @Test func `scrubbing of a log directory continues after a replica leaves it during a check`()
+        throws
+    {
+        var plan = ClusterSpec.combined(3)
+        plan.directoryCount = 2
+        plan.settings = [
+            "log.scrub.interval.ms=30000", "log.scrub.io.max.bytes.per.second=512",
+            "log.flush.offset.checkpoint.interval.ms=1000",
+        ]
+        let fixture = ScenarioFixture(6, plan, segmentBytes: 2_048, partitionCount: 1)
+        let (time, checker) = (fixture.cluster.time, fixture.cluster.checker)
+        let node = try fixture.leader()
+        let path = try #require(fixture.closedSegmentBatches(of: node, atLeast: 1).first).path
+        let (source, target) = path.hasPrefix("/data2/") ? ("/data2", "/data") : ("/data", "/data2")
+        #expect(fixture.workload.stop())
+        let startOfSimulation = VirtualTime(seed: 0).now
+        time.advance(.seconds(31) - (time.now - startOfSimulation))
+        fixture.move(of: node, to: target)
+        time.advance(.seconds(10))
+        fixture.move(of: node, to: source)
+        let batch = try #require(fixture.closedSegmentBatches(of: node, atLeast: 1).first)
+        #expect(node.disk.flipBit(3, ofByte: batch.bytes.lowerBound + 30, in: batch.path))
+        checker.recordCorruption(of: fixture.topicPartition, on: node.id)
+        for _ in 0..<90 where checker.unrepairedCorruption(of: [fixture.topicPartition]) != nil {
+            time.advance(.seconds(1))
+        }
+        #expect(checker.unrepairedCorruption(of: [fixture.topicPartition]) == nil)
+        fixture.finish()
+    }
+
     /// The directory entries of the topic's files are still waiting for an fsync when the topic is deleted.
     @Test(arguments: 7...9)
     func `deleting a topic under load does not take a log directory offline`(seed: UInt64) {
