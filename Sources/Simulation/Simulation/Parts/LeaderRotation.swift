@@ -60,7 +60,11 @@ struct LeaderRotation {
                 "a read_committed consumer of \(workload.topic) stalls"
             ) { reader.hasReachedCommittedEnd(cluster.checker) }
             guard hasReachedEnd else { return false }
-            for partition in workload.partitions {
+            // The rotation itself can elect a replica that has missed a compaction and has not finished its rebuild. As
+            // in Apache Kafka, such a leader may return deleted keys and aborted records (decision 0350). The views of
+            // the earlier leaders are still compared.
+            for partition in workload.partitions
+            where !cluster.checker.hadOutdatedLeader(in: partition) {
                 views[partition, default: []].append(
                     View(
                         leader: cluster.checker.leadership(of: partition)?.node ?? .none,
