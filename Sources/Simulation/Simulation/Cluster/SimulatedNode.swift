@@ -57,6 +57,8 @@ public final class SimulatedNode: @unchecked Sendable {
     public private(set) var isServing = false
     /// True from a power loss until the node has started successfully, and has therefore recovered its metadata log.
     private var needsRecoveryFromPowerLoss = false
+    /// True if the node's disk was replaced with an empty disk at some time.
+    private(set) var hasReplacedDisk = false
     /// The error with which the node exited on its own, or nil.
     public private(set) var failure: String?
 
@@ -169,6 +171,7 @@ public final class SimulatedNode: @unchecked Sendable {
     /// new directory id, so `keepsDirectoryID` simulates an operator error.
     public func replaceDisk(keepsDirectoryID: Bool = false) {
         losePower()
+        hasReplacedDisk = true
         let former = disk.wipe()
         disk.recover()
         if !keepsDirectoryID { directoryID = DirectoryID(UUID.random { entropy.next() }) }
