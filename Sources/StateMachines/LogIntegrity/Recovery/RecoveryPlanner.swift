@@ -64,7 +64,12 @@ public struct RecoveryPlanner: Sendable {
         if let end = head?.syncedPoint, end == LogPoint(startOf: end.segment),
             !files.contains(where: { $0.base == end.segment })
         {
-            files.insert((end.segment, nil), at: files.count { $0.base < end.segment })
+            // The last segment that the manifest lists is not the log's last segment if the manifest's head was full.
+            // An interrupted compaction may have merged that empty segment into an earlier segment, so that the empty
+            // segment no longer exists.
+            let index = files.count { $0.base < end.segment }
+            let wasMerged = index < files.count && head?.swapRange?.contains(end.segment) == true
+            if !wasMerged { files.insert((end.segment, nil), at: index) }
         }
         return files.indices.map { index in
             let (base, size) = files[index]

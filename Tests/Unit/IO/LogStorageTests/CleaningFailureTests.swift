@@ -120,4 +120,57 @@ struct CleaningFailureTests {
         test.log = try TestLog.open(test.system, test.configuration, test.saved)
         #expect(test.log.cleanedUpTo == test.log.logEndOffset)
     }
+
+    /// Each swap moves a segment from the manifest's body into its head. After many swaps without a flush, the head is
+    /// full, and the last segment that the manifest lists is an old segment, which can be empty.
+    @Test(arguments: [1, 200])
+    func `recovery does not restore an empty segment that a compaction has merged`(
+        nextValueSize: Int
+    ) throws {
+        let large = String(repeating: "v", count: 200)
+        var wasEmptySegmentListedLast = false
+        for leadingSegments in 7...16 {
+            var configuration = LogConfiguration()
+            configuration.segmentBytes = 300
+            var test = try TestLog(configuration)
+            // Each batch gets its own segment. The first compaction empties the segment of the first "b" record.
+            for key in 0..<leadingSegments { try test.append([("\(key)", large)]) }
+            try test.append([("a", "1")])
+            let empty = test.log.logEndOffset
+            try test.append([("b", large)])
+            try test.append([("c", String(repeating: "v", count: nextValueSize))])
+            try test.append([("b", large)])
+            try test.close()
+            try test.close()
+            try test.clean()
+            try test.close()
+            let expected = try test.contents().filter { $0.key != "last" }
+
+            let logToClean = try #require(try test.logToClean(at: 2000))
+            let job = try test.log.beginCleaning(
+                logToClean, CleanerConfig(), cleanerResources(), now: 2000)
+            while test.log.segments.contains(where: { $0.baseOffset == empty }) {
+                let progress = try job.step()
+                if case .inProgress = progress { continue }
+                guard case .ready(let group, _) = progress else {
+                    Issue.record("the compaction did not merge the empty segment")
+                    return
+                }
+                if group.replaced.contains(empty),
+                    test.log.local.manifest.head.syncedPoint == LogPoint(startOf: empty)
+                {
+                    wasEmptySegmentListedLast = true
+                }
+                try test.log.replaceSegments(group, of: job, now: 2000)?.perform(on: test.system)
+            }
+
+            try test.crashAndStart(keepEverything: true)
+            #expect(!test.log.segments.contains { $0.baseOffset == empty })
+            #expect(test.log.loss == nil && test.log.health.intactEnd == nil)
+            try test.close()
+            #expect(try test.clean() != nil)
+            #expect(try test.contents().filter { $0.key != "last" } == expected)
+        }
+        #expect(wasEmptySegmentListedLast)
+    }
 }
