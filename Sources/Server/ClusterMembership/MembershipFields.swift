@@ -12,6 +12,7 @@ package enum MembershipFields {
         case duplicateVerdict = 0x4d0b
         case logEnds = 0x4d0c
         case rejectedProcesses = 0x4d0d
+        case logStartOffsets = 0x4d0e
     }
 
     // MARK: BrokerRegistration
@@ -54,8 +55,10 @@ package enum MembershipFields {
 
     // MARK: BrokerHeartbeat request
 
+    /// Encodes the reports. Their log start offsets are a second field in the same order, which is omitted if all of
+    /// these offsets are zero.
     static func fields(_ logEnds: [ReplicaLogEnd]) -> [RawTaggedField] {
-        encode(logEnds, as: .logEnds) { writer, logEnd in
+        let ends = encode(logEnds, as: .logEnds) { writer, logEnd in
             write(logEnd.request, to: &writer)
             writer.int64(logEnd.endOffset.rawValue)
             writer.int64(logEnd.highWatermark.rawValue)
@@ -65,10 +68,13 @@ package enum MembershipFields {
                 writer.int64(end.offset.rawValue)
             }
         }
+        guard logEnds.contains(where: { $0.startOffset != .zero }) else { return ends }
+        return ends + encode(logEnds, as: .logStartOffsets) { $0.int64($1.startOffset.rawValue) }
     }
 
     package static func logEnds(in fields: [RawTaggedField]) -> [ReplicaLogEnd] {
-        decodeList(.logEnds, in: fields, countMax: LogEndRequest.countMax) {
+        var startOffsets = logStartOffsets(in: fields).makeIterator()
+        return decodeList(.logEnds, in: fields, countMax: LogEndRequest.countMax) {
             reader throws(DecodeError) in
             let request = try readRequest(from: &reader)
             let endOffset = Offset(try reader.int64())
@@ -79,8 +85,14 @@ package enum MembershipFields {
                 epochEnds.append(OffsetAndEpoch(offset: Offset(try reader.int64()), epoch: epoch))
             }
             return ReplicaLogEnd(
-                request: request, endOffset: endOffset, highWatermark: highWatermark,
-                epochEnds: epochEnds)
+                request: request, startOffset: startOffsets.next() ?? .zero, endOffset: endOffset,
+                highWatermark: highWatermark, epochEnds: epochEnds)
+        }
+    }
+
+    private static func logStartOffsets(in fields: [RawTaggedField]) -> [Offset] {
+        decodeList(.logStartOffsets, in: fields, countMax: LogEndRequest.countMax) {
+            reader throws(DecodeError) in Offset(try reader.int64())
         }
     }
 

@@ -22,7 +22,7 @@ extension Partition {
         if !eligible.contains(context.nodeID), startSyncOfUnsyncedRecords() { return nil }
         let summary = logSummary(epochCount: ReplicaLogEnd.epochsMax)
         return ReplicaLogEnd(
-            request: request, endOffset: summary.endOffset,
+            request: request, startOffset: log.earliestOffset, endOffset: summary.endOffset,
             highWatermark: min(highWatermark, summary.endOffset), epochEnds: summary.epochEnds)
     }
 

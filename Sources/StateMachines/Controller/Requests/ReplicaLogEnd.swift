@@ -22,6 +22,8 @@ public struct ReplicaLogEnd: Hashable, Sendable {
 
     /// The request to which this report responds.
     public let request: LogEndRequest
+    /// The log start offset, which includes the records in remote storage.
+    public let startOffset: Offset
     public let endOffset: Offset
     /// The highest high watermark that the replica knows. After a crash, this is the last checkpointed value.
     public let highWatermark: Offset
@@ -29,10 +31,11 @@ public struct ReplicaLogEnd: Hashable, Sendable {
     public let epochEnds: [OffsetAndEpoch]
 
     public init(
-        request: LogEndRequest, endOffset: Offset, highWatermark: Offset,
-        epochEnds: [OffsetAndEpoch]
+        request: LogEndRequest, startOffset: Offset = .zero, endOffset: Offset,
+        highWatermark: Offset, epochEnds: [OffsetAndEpoch]
     ) {
         self.request = request
+        self.startOffset = startOffset
         self.endOffset = endOffset
         self.highWatermark = highWatermark
         self.epochEnds = epochEnds
@@ -52,12 +55,22 @@ public struct ReplicaLogEnd: Hashable, Sendable {
     ///
     /// A longer log is not enough, because a later leader epoch may consist of uncommitted records that conflict with
     /// committed records (Raft, figure 8). This log must contain all of `other`, or have committed records that `other`
-    /// lacks.
+    /// lacks. A log that may have missed a deletion is chosen only in the second case.
     func supersedes(_ other: ReplicaLogEnd) -> Bool {
         guard isLonger(than: other) else { return false }
         let common = commonEnd(with: other)
+        if highWatermark > common ?? other.endOffset { return true }
         let containsOther = other.endOffset == .zero || common == other.endOffset
-        return containsOther || highWatermark > common ?? other.endOffset
+        return containsOther && !mayHaveMissedDeletion(appliedBy: other)
+    }
+
+    /// Returns whether this log may still have records that DeleteRecords has removed from `other`. DeleteRecords does
+    /// not wait for a replica that is not eligible.
+    ///
+    /// Each replica also applies retention independently. A lower log start offset therefore does not count against a
+    /// log that has records from the last leader, because those records may be committed.
+    private func mayHaveMissedDeletion(appliedBy other: ReplicaLogEnd) -> Bool {
+        startOffset < other.startOffset && epochEnds.last?.epoch.next != request.leaderEpoch
     }
 
     /// Returns the offset up to which both logs are identical, or nil if the reports share no leader epoch (KIP-279).

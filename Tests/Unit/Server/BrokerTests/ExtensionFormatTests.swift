@@ -64,6 +64,17 @@ struct ExtensionFormatTests {
         expect([CommitRequest.field], 0x4d7b, "")
     }
 
+    @Test func `the log start offsets of a BrokerHeartbeat request keep their encoding`() {
+        let logEnds = [Offset(0), Offset(2)].map {
+            ReplicaLogEnd(
+                request: logEndRequest, startOffset: $0, endOffset: 6, highWatermark: 5,
+                epochEnds: [])
+        }
+        let fields = MembershipFields.fields(logEnds)
+        expect(Array(fields.dropFirst()), 0x4d0e, "02 0000000000000000 0000000000000002")
+        #expect(MembershipFields.logEnds(in: fields) == logEnds)
+    }
+
     @Test func `the fields of a BrokerHeartbeat response keep their encoding`() {
         var reply = BrokerHeartbeatReply(isCaughtUp: true, isFenced: false, shouldShutDown: false)
         reply.logEndRequests = [logEndRequest]

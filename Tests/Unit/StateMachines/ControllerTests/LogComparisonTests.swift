@@ -60,11 +60,13 @@ import Testing
     /// A log, given by the end offset of each leader epoch.
     private struct Log {
         let ends: KeyValuePairs<Int32, Int64>
+        var startOffset: Int64 = 0
         var highWatermark: Int64 = 0
 
         func end(for request: LogEndRequest) -> ReplicaLogEnd {
             ReplicaLogEnd(
-                request: request, endOffset: Offset(ends.last?.value ?? 0),
+                request: request, startOffset: Offset(startOffset),
+                endOffset: Offset(ends.last?.value ?? 0),
                 highWatermark: Offset(highWatermark),
                 epochEnds: ends.map {
                     OffsetAndEpoch(offset: Offset($0.value), epoch: LeaderEpoch($0.key))
@@ -138,6 +140,28 @@ import Testing
         try cluster.restart(1, log: Log(ends: [0: 9, 1: 20], highWatermark: highWatermark))
         try cluster.restart(2, log: Log(ends: [:]))
         #expect(cluster.leader == expected)
+    }
+
+    @Test(arguments: [(Int64(4), Int64(10), BrokerID(3)), (5, 10, 1), (4, 11, 1)])
+    func `a replica that may have missed a deletion is elected only for committed records`(
+        startOffset: Int64, highWatermark: Int64, expected: BrokerID
+    ) throws {
+        var cluster = try FailedCluster(minInSync: 1)
+        try cluster.restart(3, log: Log(ends: [0: 10], startOffset: 5))
+        try cluster.restart(
+            1, log: Log(ends: [0: 20], startOffset: startOffset, highWatermark: highWatermark))
+        try cluster.restart(2, log: Log(ends: [:]))
+        #expect(cluster.leader == expected)
+    }
+
+    @Test func `a replica with records of the last leader is elected despite a lower log start`()
+        throws
+    {
+        var cluster = try FailedCluster(minInSync: 1)
+        try cluster.restart(3, log: Log(ends: [0: 10], startOffset: 5))
+        try cluster.restart(1, log: Log(ends: [0: 10, 2: 20], startOffset: 4))
+        try cluster.restart(2, log: Log(ends: [:]))
+        #expect(cluster.leader == 1)
     }
 
     @Test func `a last known leader that lost its log is compared with the other replicas`() throws
