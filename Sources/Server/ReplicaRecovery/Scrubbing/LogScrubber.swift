@@ -19,8 +19,8 @@ final class LogScrubber {
     /// The state of the scrubber's integrity check of one log segment.
     final class SegmentScrub {
         let partition: Partition
-        /// The log directory whose next check waits for this check. The partition can move to another directory before
-        /// this check ends.
+        /// The log directory that contained the segment when this check began. The scrubber checks one segment of a
+        /// directory at a time, and must continue in this directory even if the replica has moved in the meantime.
         let directory: LogDirectoryHandle
         var scan: SegmentIntegrityScan
         var repair: SegmentRepair?

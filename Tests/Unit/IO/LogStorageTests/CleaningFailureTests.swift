@@ -121,8 +121,9 @@ struct CleaningFailureTests {
         #expect(test.log.cleanedUpTo == test.log.logEndOffset)
     }
 
-    /// Each swap moves a segment from the manifest's body into its head. After many swaps without a flush, the head is
-    /// full, and the last segment that the manifest lists is an old segment, which can be empty.
+    /// The manifest file records each compacted segment in a header of limited size until the log's next flush. After
+    /// many compactions without a flush, that header is full, and the manifest no longer lists the newest segments. The
+    /// last listed segment can then be an empty segment in the middle of the log.
     @Test(arguments: [1, 200])
     func `recovery does not restore an empty segment that a compaction has merged`(
         nextValueSize: Int
