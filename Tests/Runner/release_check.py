@@ -25,6 +25,9 @@ from scheduler import duration, say
 
 DIRECTORY = ".build/release-check"
 BINARY = ".build/release/martlet"
+# Each release gets a new range of seeds. The range does not change during a release, so that the check repeats a failed
+# seed after its fix.
+FIRST_SEED = 5_003_001
 SEEDS_PER_PART = 500
 SEED_PARTS = 4
 PROGRESS_SECONDS = 60
@@ -34,6 +37,16 @@ BUILD_FILES = ("Makefile", "Package.swift", "Tests/Runner/*")
 SUITES = ("Tests/Distribution", "Tests/Docker", "Tests/Interop", "Tests/Kubernetes")
 # This product's tests read the other tests and all pages.
 REPOSITORY_PRODUCT = "repository"
+# Only the tests of the repository read these pages. The results of a check are recorded in some of these pages.
+MAINTAINER_PAGES = (
+    "docs/decisions/*",
+    "docs/design/*",
+    "docs/CONTRIBUTING.md",
+    "docs/performance.md",
+    "docs/releasing.md",
+    "docs/test-results.md",
+    "docs/testing.md",
+)
 
 
 class Inputs(typing.NamedTuple):
@@ -90,7 +103,7 @@ def binary_inputs(table, folders=()):
     """
     all_folders = {*SUITES, *(str(module.parent) for module in table.modules.values())}
     excluded = [f"{folder}/test_*.py" for folder in sorted(all_folders - set(folders))]
-    excluded += ["Sources/Simulation/*", "Sources/Executables/simulate/*", "Tests/Mutants/*", "docs/decisions/*"]
+    excluded += ["Sources/Simulation/*", "Sources/Executables/simulate/*", "Tests/Mutants/*", *MAINTAINER_PAGES]
     # The interoperability tests start some of the Swift tests.
     if "Tests/Interop" not in folders:
         excluded += [f"{target}/*.swift" for target in table.targets.values()]
@@ -104,8 +117,8 @@ def process_part(table, product, stages):
     return Part(product, [*stages, "processes", "--product", product], needs_root, inputs)
 
 
-def all_parts(table, simulator_sources, digests):
-    """Returns the parts in the order in which they run. Each version of the simulator gets other seeds."""
+def all_parts(table, simulator_sources):
+    """Returns the parts in the order in which they run."""
     stages = [sys.executable, "Tests/Runner/stages.py", "--binary", BINARY, "--stage"]
 
     def simulator(*files):
@@ -114,9 +127,8 @@ def all_parts(table, simulator_sources, digests):
     def suite(name, target, obstacle, folder):
         return Part(name, ["make", target, f"BINARY={BINARY}"], obstacle, binary_inputs(table, [folder]))
 
-    first_seed = 1_000_000 + int(simulator().fingerprint(digests)[:6], 16) * SEEDS_PER_PART * SEED_PARTS
     seed_ranges = [
-        f"SEEDS={first_seed + index * SEEDS_PER_PART}-{first_seed + (index + 1) * SEEDS_PER_PART - 1}"
+        f"SEEDS={FIRST_SEED + index * SEEDS_PER_PART}-{FIRST_SEED + (index + 1) * SEEDS_PER_PART - 1}"
         for index in range(SEED_PARTS)
     ]
     sanitized_folders = {f"{tiers.PROCESS_TESTS}/{test.partition('/')[0]}" for test in thread_sanitizer.TESTS}
@@ -241,7 +253,7 @@ def check(parts, selected, results):
 def main():
     os.chdir(tiers.ROOT)
     digests = file_digests()
-    parts = all_parts(tiers.checked_table(), simulator_folders(), digests)
+    parts = all_parts(tiers.checked_table(), simulator_folders())
     names = [part.name for part in parts]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"one of {', '.join(names)}; the default is all parts")

@@ -249,7 +249,7 @@ class ReleaseCheck(unittest.TestCase):
 
     def test_a_fix_repeats_the_parts_that_it_can_affect_and_no_other_part(self):
         with contextlib.chdir(ROOT):
-            parts = release_check.all_parts(tiers.Table(), release_check.simulator_folders(), {})
+            parts = release_check.all_parts(tiers.Table(), release_check.simulator_folders())
 
         def unaffected(path):
             return {part.name for part in parts if not part.inputs.contains(path)}
@@ -263,6 +263,7 @@ class ReleaseCheck(unittest.TestCase):
         self.assertEqual(unaffected("Tests/Integration/Mirroring/test_a.py"), simulations | others - {"mirror"})
         self.assertEqual(unaffected("docs/quickstart.md"), simulations)
         self.assertEqual(unaffected("docs/decisions/README.md"), simulations | others)
+        self.assertEqual(unaffected("docs/test-results.md"), simulations | others)
 
     def test_the_table_shows_unselected_and_impossible_parts_as_not_run(self):
         parts = [self.part("build"), self.part("unselected"), self.part("impossible", obstacle=lambda: "needs root")]
