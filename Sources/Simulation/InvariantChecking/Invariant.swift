@@ -78,7 +78,7 @@ public enum Invariant: String, CaseIterable, Sendable {
     case truncatedRecordsAreSetAside
     /// Log recovery reports no data loss for a log that has suffered only crashes and power losses. A false report
     /// would make the replica ineligible for leadership, and would hide a bug in log recovery from all other
-    /// invariants.
+    /// invariants. A partition that is both mirrored and compacted is exempt after an unclean election.
     case intactLogsAreWhole
     /// A new leader has every record that was below an earlier high watermark.
     case leaderIsComplete

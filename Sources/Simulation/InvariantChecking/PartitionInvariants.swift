@@ -180,6 +180,10 @@ final class PartitionInvariants {
 
     private func checkLossIsExplained(on node: BrokerID, _ track: PartitionCheckState) {
         guard !track.isVolatile, !exempted.contains(node), !disks.wasCorrupted(node) else { return }
+        // An unclean election can make a follower truncate the compacted part of a mirrored log. Compaction may have
+        // removed earlier records in favor of the truncated records, so the follower records a loss and rebuilds its
+        // log. The rebuilt log inherits the loss until the follower has caught up with its leader.
+        if track.hadUncleanElection, track.committed.sourceRecords() != nil { return }
         violations.report(
             .intactLogsAreWhole,
             "\(track.name): node \(node.rawValue) reports a loss, but its disk is intact")
