@@ -13,7 +13,7 @@ struct CommittedLog {
     var start = Offset.zero
     var end: Offset { max(fingerprints.last?.nextOffset ?? .zero, unseenEnd) }
     /// The end offset of the records that the invariant checker never read, because they were committed and deleted in
-    /// the same event loop iteration.
+    /// the same event loop iteration, or because the leader of a mirrored topic has an offset gap in their place.
     var unseenEnd = Offset.zero
     var isCompacted: Bool { records != nil }
     /// The leader epoch of the last committed batch.
@@ -50,6 +50,19 @@ struct CommittedLog {
         ends.append((epoch, end))
     }
 
+    /// Advances the committed end to the end of `range` if the leader's `log` has an offset gap there that a cluster
+    /// mirror has copied from a compacted source. Call this method before appending the batches in `range`.
+    ///
+    /// A follower may have received the records in that gap from an earlier leader, before the source compacted them.
+    /// The follower's log end offset, and therefore the high watermark, can then be inside the gap.
+    mutating func includeMirroredGap(atEndOf range: Range<Offset>, in log: OnDiskLogView) {
+        let gapStart = log.fingerprints(in: range).last?.nextOffset ?? range.lowerBound
+        guard gapStart < range.upperBound, log.compactedEnd > range.upperBound,
+            sourceRecords()?.mayAllBeRemoved(in: gapStart..<range.upperBound) == true
+        else { return }
+        unseenEnd = range.upperBound
+    }
+
     /// Returns the offset up to which `log` has the committed batches. The offsets below its first segment count as
     /// present.
     func sharedEnd(with log: OnDiskLogView) -> Offset {
@@ -60,6 +73,10 @@ struct CommittedLog {
             let last = found.last { batch in
                 fingerprints[fingerprints.firstIndex(endingAfter: batch.baseOffset)...].first?
                     .leaderEpoch == batch.leaderEpoch
+            }
+            // The committed part of a mirrored log can end with an offset gap, which has no batch to compare.
+            if sourceRecords() != nil, let last, last.nextOffset == fingerprints.last?.nextOffset {
+                return min(log.compactedEnd, end)
             }
             return min(last?.nextOffset ?? log.start, end)
         }

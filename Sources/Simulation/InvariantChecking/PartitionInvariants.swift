@@ -287,6 +287,7 @@ final class PartitionInvariants {
             checkStart(status, incarnation, track)
         }
         let range = track.committed.end..<status.highWatermark
+        if !track.isVolatile { track.committed.includeMirroredGap(atEndOf: range, in: log) }
         track.committed.append(
             log.fingerprints(in: range), in: status.leaderEpoch,
             records: status.isCompacted ? log.records(in: range) : nil)
