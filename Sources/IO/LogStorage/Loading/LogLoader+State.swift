@@ -39,6 +39,7 @@ extension LogLoader {
             evidence.manifest != nil || log.recoveryReport.manifestDamage != nil
         try restoreProducers(
             examined, from: tailStart, verifiesUnclaimedIndexes: verifiesUnclaimedIndexes)
+        lowerRecoveryPointToCorruption()
         try storeManifest(replacing: evidence.manifest)
     }
 
@@ -199,6 +200,20 @@ extension LogLoader {
         if recoveryPoint == .zero, case .present(hasMetadata: true) = log.state {
             log.flushState.isTopicIDUnsynced = true
         }
+    }
+
+    /// Lowers the recovery point to the first corrupt batch that waits for a repair from another replica. Corrupt
+    /// ranges are not stored, so the next startup must scan that batch again. Otherwise the replica would join the ISR
+    /// with the corrupt batch.
+    ///
+    /// This method ignores the segments that end below the recovery point. The cleaner may have compacted these
+    /// segments, and compacted segments must stay below the recovery point. Apache Kafka does not verify these segments
+    /// at startup either.
+    private func lowerRecoveryPointToCorruption() {
+        guard policy == .keep else { return }
+        let corruption = local.segments.lazy.filter { $0.nextOffset >= log.recoveryPoint }
+            .flatMap(\.damage).first { $0.end.offset > log.logStartOffset }
+        if let corruption { log.recoveryPoint = min(log.recoveryPoint, corruption.start.offset) }
     }
 
     // MARK: Producers and transaction indexes

@@ -165,8 +165,8 @@ public final class PartitionLog {
     /// verifies the segments below this offset.
     public var minCheckpointedRecoveryPoint: Offset { checkpointedRecoveryPoints.lowerBound }
 
-    /// True if a truncation lowered the recovery point below the checkpointed value. The owner must then write the
-    /// checkpoint file before the next append.
+    /// True if a truncation or log recovery lowered the recovery point below the checkpointed value. The owner must
+    /// then write the checkpoint file before the next append.
     public var isRecoveryPointLowered: Bool { recoveryPoint < maxCheckpointedRecoveryPoint }
 
     /// Records that the owner has written `offset` to the recovery point checkpoint.

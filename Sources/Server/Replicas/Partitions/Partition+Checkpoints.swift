@@ -15,7 +15,7 @@ extension Partition {
         return highWatermark
     }
 
-    /// Requests new checkpoints if the log ends below the checkpointed recovery point or high watermark. Appends are
+    /// Requests new checkpoints if the checkpointed recovery point or high watermark is too high. Appends are
     /// blocked until the new checkpoints have been written.
     func lowerCheckpointsToLogEnd() {
         if log.logEndOffset < maxCheckpointedHighWatermark {

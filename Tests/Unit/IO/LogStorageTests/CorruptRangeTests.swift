@@ -65,6 +65,39 @@ struct CorruptRangeTests {
         }
     }
 
+    @Test(arguments: [true, false])
+    func `every restart reports a corrupt batch that recovery has found below the recovery point`(
+        isCleanShutdown: Bool
+    ) throws {
+        var test = try written()
+        try test.checkpoint()
+        try destroyMarker(test)
+        try restart(&test)
+        #expect(test.log.recoveryPoint == 3 && test.log.isRecoveryPointLowered)
+        for _ in 0..<2 {
+            if isCleanShutdown {
+                try test.stopAndStart()
+            } else {
+                try test.checkpoint()
+                try restart(&test)
+            }
+            #expect(test.log.health.damagedRanges.map(\.offsets) == [3..<4])
+            #expect(test.log.logEndOffset == 7 && !test.log.isRecoveryPointLowered)
+        }
+    }
+
+    /// With a lower recovery point, the next startup would replace the batch without an operator's confirmation.
+    @Test func `a corrupt batch does not lower the recovery point of a log without other replicas`()
+        throws
+    {
+        var test = try written(hasOtherReplicas: false)
+        try test.checkpoint()
+        try destroyMarker(test)
+        try restart(&test)
+        #expect(test.log.health.damagedRanges.map(\.offsets) == [3..<4])
+        #expect(test.log.recoveryPoint == 7)
+    }
+
     @Test func `a repair needs only the corrupt batch, and restores the transactions`() throws {
         var (test, other) = (try written(), try written())
         try destroyMarker(test)
