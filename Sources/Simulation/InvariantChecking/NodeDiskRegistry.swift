@@ -23,7 +23,15 @@ final class NodeDiskRegistry {
     private(set) var directoryIDs: [BrokerID: DirectoryID] = [:]
 
     /// Records that the node's disk ignores fsync. Everything that the node writes is then treated as durable.
-    func markFsyncIgnored(_ node: BrokerID) { nodesIgnoringFsync.insert(node) }
+    func markFsyncIgnored(_ node: BrokerID) {
+        nodesIgnoringFsync.insert(node)
+        guard let disk = disks[node] else { return }
+        // The cached log views still read only the synced part of the journal. Update these views instead of discarding
+        // them, because they also hold the batches that the node keeps in memory.
+        for (key, log) in logs where key.node == node && key.directoryID == nil && !key.isDurable {
+            log.journal = journal(on: disk, for: key)
+        }
+    }
 
     func ignoresFsync(_ node: BrokerID) -> Bool { nodesIgnoringFsync.contains(node) }
 

@@ -35,10 +35,11 @@ final class OnDiskLogView {
     private let disk: SimulatedDisk
     private let path: String
     private let depth: ContentView
-    private let journal: OnDiskJournalView?
+    /// The view of the log directory's journal. The registry replaces this view when the disk starts to ignore fsync.
+    var journal: OnDiskJournalView?
     /// A cache of the decoded header of the log's manifest file. The header is decoded from the file's durable bytes,
-    /// which would survive a power loss. `file` and `version` record which file was decoded, and which version of that
-    /// file.
+    /// which would survive a power loss, or from its written bytes if the disk ignores fsync. `file` and `version`
+    /// record which file was decoded, and which version of that file.
     private var manifest: (file: DiskFile, version: Int, head: ManifestHead?)?
     private var directory: DiskDirectory?
     private var version: Int?
@@ -161,20 +162,15 @@ final class OnDiskLogView {
     /// Returns the journal's batches that overlap `range` and that a replay of the journal would write to this log.
     private func replayed(in range: Range<Offset>) -> [OnDiskJournalView.Batch] {
         guard let journal, !range.isEmpty else { return [] }
-        guard !journal.ignoresSyncs else {
-            guard case .file(let file)? = directory?.entries[PartitionLog.manifestName],
-                let head = Self.head(in: file.content)
-            else { return [] }
-            return journal.batches(ofLogWith: head, in: range)
-        }
-        guard case .file(let file)? = directory?.durable[PartitionLog.manifestName] else {
-            return []
-        }
-        if manifest?.file !== file || manifest?.version != file.durableVersion {
+        let ignoresSyncs = journal.ignoresSyncs
+        let entries = ignoresSyncs ? directory?.entries : directory?.durable
+        guard case .file(let file)? = entries?[PartitionLog.manifestName] else { return [] }
+        if ignoresSyncs || manifest?.file !== file || manifest?.version != file.durableVersion {
             // If the header of the manifest file is damaged, keep using the last valid header, because a journal replay
             // also writes to a log whose manifest is damaged.
             let lastValid = manifest?.file === file ? manifest?.head : nil
-            manifest = (file, file.durableVersion, Self.head(in: file.durableContent) ?? lastValid)
+            let content = ignoresSyncs ? file.content : file.durableContent
+            manifest = (file, file.durableVersion, Self.head(in: content) ?? lastValid)
         }
         guard let head = manifest?.head else { return [] }
         return journal.batches(ofLogWith: head, in: range)
