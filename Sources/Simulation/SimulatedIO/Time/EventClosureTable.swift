@@ -17,8 +17,11 @@ struct EventClosureTable {
         return slots.count - 1
     }
 
-    /// Drops the closure. Returns false if the event has already run or was already cancelled.
+    /// Drops the closure. Returns false if the event has already run, was already cancelled or was discarded.
     mutating func cancel(_ slot: Int, sequence: UInt64) -> Bool {
+        // `VirtualTime.end` replaces the event queue with an empty queue. The nodes are released afterwards, and may
+        // still cancel an event of the discarded queue.
+        guard slot < slots.count else { return false }
         guard slots[slot].sequence == sequence, slots[slot].work != nil else { return false }
         slots[slot].work = nil
         return true
