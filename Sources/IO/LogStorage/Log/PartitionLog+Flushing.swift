@@ -1,5 +1,6 @@
 internal import Model
 internal import Ports
+internal import ProducerState
 
 /// Group commit and checkpoints: selecting the files to sync and applying the result.
 ///
@@ -173,8 +174,20 @@ extension PartitionLog {
         let files = try active.seal()
         flushState.addUnsynced(files, upTo: logEndOffset)
         flushState.directoryChanges += files.isEmpty ? 0 : 1
-        if active.size > 0 { try takeProducerSnapshot(at: logEndOffset) }
+        if needsSnapshotAtClose { try takeProducerSnapshot(at: logEndOffset) }
         return try prepareCheckpoint()
+    }
+
+    /// True if the closed log must have a producer snapshot at its log end offset.
+    ///
+    /// If the active segment is empty, the segment roll has already written that snapshot. However, a power failure or
+    /// log recovery may have removed the file since the roll.
+    private var needsSnapshotAtClose: Bool {
+        if active.size > 0 { return true }
+        // A snapshot at a segment's base offset must cover all earlier records, so no records may be missing. The
+        // producer state ends below the log end offset if an append has failed after a roll that left an offset gap.
+        return size > 0 && health.missingRanges.isEmpty && !needsGapConfirmation
+            && producers?.mapEndOffset == logEndOffset
     }
 
     /// Releases all file descriptors except those of unsynced files. The next read or append reopens the files.

@@ -114,6 +114,27 @@ struct PartitionLogFilesTests {
                 == [0, 0, 0, 0, 0, 0, 0x02, 0x58, 0, 0, 0, 0])
     }
 
+    /// The first batch of the new segment is torn, and the producer snapshot from the segment roll is lost.
+    @Test func `a clean shutdown writes a lost producer snapshot if the active segment is empty`()
+        throws
+    {
+        var test = try TestLog()
+        try test.append([1, 2])
+        try test.log.roll(now: 0)
+        try test.append([3])
+        let segment = TestLog.directory + "/00000000000000000002.log"
+        let snapshot = TestLog.directory + "/00000000000000000002.snapshot"
+        let size = try #require(test.system.contents(segment)).count
+        test.system.write([UInt8](repeating: 0, count: size), to: segment)
+        try test.system.remove(snapshot)
+        try test.crashAndStart(keepEverything: true)
+        #expect(test.log.logEndOffset == 2)
+        #expect(test.log.segmentCount == 2)
+        try test.log.close()
+        test.system.crash(keepEverything: false)
+        #expect(test.system.contents(snapshot)?.isEmpty == false)
+    }
+
     private static let pathsOfFirstCommit: [SyncPath] = [
         .file(TestLog.manifestPath),
         .file(TestLog.directory + "/partition.metadata"), .directory(TestLog.directory),
