@@ -60,7 +60,12 @@ public struct ReplicaLogEnd: Hashable, Sendable {
         guard isLonger(than: other) else { return false }
         let common = commonEnd(with: other)
         if highWatermark > common ?? other.endOffset { return true }
-        let containsOther = other.endOffset == .zero || common == other.endOffset
+        // After a deletion, the logs may have no offset left at which they can be compared. A log that has records from
+        // the last leader agrees with that leader's log, so it cannot conflict with committed records.
+        let hasNoOverlap = max(startOffset, other.startOffset) >= other.endOffset
+        let containsOther =
+            other.endOffset == .zero || common == other.endOffset
+            || (hasNoOverlap && hasRecordsOfLastLeader)
         return containsOther && !mayHaveMissedDeletion(appliedBy: other)
     }
 
@@ -70,8 +75,11 @@ public struct ReplicaLogEnd: Hashable, Sendable {
     /// Each replica also applies retention independently. A lower log start offset therefore does not count against a
     /// log that has records from the last leader, because those records may be committed.
     private func mayHaveMissedDeletion(appliedBy other: ReplicaLogEnd) -> Bool {
-        startOffset < other.startOffset && epochEnds.last?.epoch.next != request.leaderEpoch
+        startOffset < other.startOffset && !hasRecordsOfLastLeader
     }
+
+    /// True if the log has records of the leader epoch that precedes the epoch without a leader.
+    private var hasRecordsOfLastLeader: Bool { epochEnds.last?.epoch.next == request.leaderEpoch }
 
     /// Returns the offset up to which both logs are identical, or nil if the reports share no leader epoch (KIP-279).
     private func commonEnd(with other: ReplicaLogEnd) -> Offset? {

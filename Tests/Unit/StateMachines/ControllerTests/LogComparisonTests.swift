@@ -66,7 +66,7 @@ import Testing
         func end(for request: LogEndRequest) -> ReplicaLogEnd {
             ReplicaLogEnd(
                 request: request, startOffset: Offset(startOffset),
-                endOffset: Offset(ends.last?.value ?? 0),
+                endOffset: Offset(ends.last?.value ?? startOffset),
                 highWatermark: Offset(highWatermark),
                 epochEnds: ends.map {
                     OffsetAndEpoch(offset: Offset($0.value), epoch: LeaderEpoch($0.key))
@@ -162,6 +162,30 @@ import Testing
         try cluster.restart(1, log: Log(ends: [0: 10, 2: 20], startOffset: 4))
         try cluster.restart(2, log: Log(ends: [:]))
         #expect(cluster.leader == 1)
+    }
+
+    @Test(arguments: [(Int32(2), Int64(10), BrokerID(1)), (2, 8, 1), (1, 10, 3)])
+    func `only a replica with records of the last leader wins against an emptied log`(
+        epoch: Int32, startOffset: Int64, expected: BrokerID
+    ) throws {
+        var cluster = try FailedCluster(minInSync: 1)
+        try cluster.restart(3, log: Log(ends: [:], startOffset: 10))
+        try cluster.restart(
+            1, log: Log(ends: [epoch: 20], startOffset: startOffset, highWatermark: 10))
+        try cluster.restart(2, log: Log(ends: [:]))
+        #expect(cluster.leader == expected)
+    }
+
+    @Test(arguments: [(Int32(2), Int64(10), BrokerID(1)), (2, 9, 3), (1, 10, 3)])
+    func `a replica with records of the last leader wins if it starts at the candidate's end`(
+        epoch: Int32, startOffset: Int64, expected: BrokerID
+    ) throws {
+        var cluster = try FailedCluster(minInSync: 1)
+        try cluster.restart(3, log: stale)
+        try cluster.restart(
+            1, log: Log(ends: [epoch: 20], startOffset: startOffset, highWatermark: 10))
+        try cluster.restart(2, log: Log(ends: [:]))
+        #expect(cluster.leader == expected)
     }
 
     @Test func `a last known leader that lost its log is compared with the other replicas`() throws
