@@ -27,8 +27,7 @@ public struct FlushQueue: Sendable {
         public let work: (@Sendable () -> Void)?
         /// The number of files and directories to sync, including duplicates.
         fileprivate let count: Int
-        /// True until all fsyncs of this sync batch are complete. The value is false while the batch only runs its
-        /// other blocking task (`work`).
+        /// True while this `SyncBatch` has unfinished fsyncs. The value is false if only `work` remains to be done.
         fileprivate var isSyncing: Bool
         /// The time at which the batch started, or at which it last completed an fsync.
         fileprivate var lastProgress: Instant
@@ -43,14 +42,12 @@ public struct FlushQueue: Sendable {
 
     public init() {}
 
-    /// The time of the last progress of the running fsyncs, or nil if no fsync is running. If several groups of fsyncs
-    /// (`SyncBatch`) are running, the value is the earliest of their times.
+    /// The time at which the running fsyncs last made progress, or nil if no fsync is running. If several groups of
+    /// fsyncs (`SyncBatch`) are running, the value comes from the group that has gone longest without progress.
     public var busySince: Instant? { running.filter(\.isSyncing).map(\.lastProgress).min() }
 
-    /// The time at which the pending sync requests last made progress, or nil if no request is pending.
-    ///
-    /// The requests wait for a running `SyncBatch`, which syncs files or does other blocking work. The value is
-    /// therefore the time of that batch's last progress.
+    /// The time of the last progress of the work that the pending sync requests are waiting for, or nil if no request
+    /// is pending. That work is a running `SyncBatch`, which syncs files or performs other blocking tasks.
     public var blockedSince: Instant? {
         busySince ?? (requests.isEmpty ? nil : running.first?.lastProgress)
     }

@@ -67,9 +67,9 @@ public protocol IdentityProvider: AnyObject, Sendable {
     func checkAllowed(oauthURL url: String) throws(LoginError)
 }
 
-/// The destination of a process's warnings about credentials that could not be renewed. Some Kafka clients have no
-/// logger. If such a client cannot reload its key store or trust store, the client reports the failure to its
-/// `IdentityProvider`, provided that the provider adopts this protocol.
+/// A type that logs a warning when a Kafka client cannot reload its key store or trust store. Some clients have no
+/// logger of their own. Such a client reports the failure to its `IdentityProvider`, if that provider adopts this
+/// protocol.
 public protocol RenewalFailureReporter: Sendable {
     /// Logs that a client keeps its previous credentials because their renewal has failed. Thread-safe.
     func reportRenewalFailure(_ cause: String)

@@ -16,8 +16,8 @@ public struct RenewalWatch: Sendable {
     /// The hash of the credential files' contents at the last check, or nil if the files could not be read.
     private var contentHash: Int?
     private var isLoadPending = false
-    /// The number of periodic checks since the credential files were rejected as invalid, or nil if the last reload did
-    /// not reject the files.
+    /// How many times the credential files have been checked for changes since a reload rejected them as invalid. The
+    /// value is nil if the last reload did not reject the files.
     private var checksSinceRejection: Int?
 
     /// - Parameter contentHash: The hash of the contents of the credential files that are currently loaded.

@@ -30,8 +30,8 @@ public protocol TLSContext: AnyObject, Sendable {
     /// The latest `notBefore` time in the endpoint's certificate chain, or nil if the endpoint has no certificate.
     var validFrom: Timestamp? { get }
 
-    /// The length of the validity period of the certificate in the chain that expires first, or nil if the endpoint has
-    /// no certificate.
+    /// The total validity period of the first certificate to expire, among the certificates in the endpoint's chain.
+    /// Nil if the endpoint has no certificate.
     var lifetime: Duration? { get }
 
     /// Warnings about TLS settings that are unsupported and therefore ignored.

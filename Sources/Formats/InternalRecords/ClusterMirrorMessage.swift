@@ -70,8 +70,8 @@ public enum ClusterMirrorAction: Int8, Sendable {
 /// The operator's choice of the offsets to which a failover truncates mirrored topics that contain transactions
 /// (decision 0501).
 public enum FailoverChoice: Int8, Sendable {
-    /// The failover truncates the logs as with `exact`, provided that the truncation removes at most a few seconds of
-    /// mirrored records. Otherwise the failover is rejected.
+    /// The failover behaves like `exact` if truncating the logs removes at most a few seconds' worth of mirrored
+    /// records. If the truncation would remove more records, the failover is rejected.
     case automatic = 0
     /// The logs are truncated to transactionally consistent end offsets, so every transaction is either complete or
     /// absent.
@@ -96,8 +96,8 @@ extension ClusterMirrorChangeResult: ClusterMirrorMessage {}
 extension ClusterMirrorCommand: ClusterMirrorMessage {}
 extension ClusterMirrorResult: ClusterMirrorMessage {}
 
-/// A mirror query and a mirror command are both sent as a tagged field of a DescribeCluster request. To tell the two
-/// apart, the query and its response have a different tag than the command.
+/// A `ClusterMirrorQuery` is sent as a tagged field of a DescribeCluster request, and so is a `ClusterMirrorCommand`.
+/// The query and its response use their own tag, so that the receiver can tell a query from a command.
 extension ClusterMirrorQuery: ExtensionMessage {
     public static var tag: UInt32 { 0x4da1 }
 }
@@ -115,8 +115,8 @@ extension ClusterMirrorReport: ExtensionMessage {
 /// The limits 78 and 79 have the same effect on clients. The mirror uses the two values to record in the source cluster
 /// whether the switch has completed.
 public enum SwitchFence: String, Sendable {
-    /// The switch to the destination cluster is in progress or was interrupted. The topic may be read-only in both
-    /// clusters.
+    /// The planned failover (`--switch`) to the destination cluster is in progress or was interrupted. The topic may be
+    /// read-only in both clusters.
     case pending = "78"
     /// The planned failover (`--switch`) has completed, and the destination cluster has taken over the topic.
     case completed = "79"
@@ -166,9 +166,9 @@ extension MirroredTopicState.PartitionCut {
     /// whose offsets have this value.
     public static let unlimited: Int64 = 1 << 62
 
-    /// True while this log still has only its own records during a failback. A failback mirrors records back to the
-    /// original cluster, and must first find the offset at which this log diverges from the source's log. Until that
-    /// offset is known, the log is not truncated and receives no mirrored records.
+    /// True while a failback has not yet found the offset at which this log diverges from the mirror's source log. A
+    /// failback mirrors records back to the original cluster. Until that offset is known, this log keeps all its
+    /// records and receives no mirrored records.
     public var keepsOwnRecords: Bool { endOffset == Self.unlimited }
 }
 

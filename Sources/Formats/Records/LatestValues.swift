@@ -13,16 +13,16 @@ package struct LatestValues: Sendable {
     /// The latest record that an open transaction has written for a key.
     private struct UncommittedRecord {
         let offset: Offset
-        /// True if this record becomes the tracked latest value of its key when the transaction commits. If false, as
-        /// for a tombstone, the commit only removes the key from `committed`.
+        /// Determines what happens when the transaction commits. If true, this record's offset is stored in `committed`
+        /// for the record's key. If false, for example for a tombstone, the key is removed from `committed`.
         let isTrackedValue: Bool
     }
 
     private let keyHashes: ClosedRange<UInt64>
     /// The offset of the latest committed value of each tracked key, by the hash of the key.
     private var committed: [UInt64: Offset] = [:]
-    /// The records of each producer's open transaction, by the hash of the record key. If `committed` has the same key,
-    /// the uncommitted record always has the higher offset.
+    /// The records of each producer's open transaction, by producer ID and then by the hash of the record key. Each of
+    /// these records has a higher offset than the committed value of the same key.
     private var uncommitted: [ProducerID: [UInt64: UncommittedRecord]] = [:]
 
     /// Creates an empty instance.
@@ -36,11 +36,11 @@ package struct LatestValues: Sendable {
 
     package var isEmpty: Bool { count == 0 }
 
-    /// The lowest offset of a record that is certainly the latest committed value of its key, so that compaction cannot
-    /// have removed the record. The result is nil if there is no such record.
+    /// The offset of the first record that is certainly the latest committed value of its key, or nil if there is no
+    /// such record. Compaction cannot have removed such a record.
     ///
-    /// A record does not count while an open transaction has a later record with the same key. That transaction may
-    /// have committed in a part of the log that the caller has not added yet.
+    /// A record is ignored if an open transaction has written a later record with the same key. The reason is that the
+    /// transaction may have committed in a part of the log that this instance has not seen yet.
     package var firstRetainedOffset: Offset? {
         committed.lazy.filter { !hasUncommittedRecord(with: $0.key) }.map(\.value).min()
     }
@@ -53,11 +53,13 @@ package struct LatestValues: Sendable {
 
     /// Adds the next data record of the log. Once the record is committed, it replaces the earlier values of its key.
     ///
-    /// - Parameters:
-    ///   - record: The record. A record without a key is ignored.
-    ///   - producer: The producer whose transaction contains the record, or nil if the record is already committed.
-    ///   - isTracked: True to store the record's offset until a later record with the same key replaces it. The offset
-    ///     of a tombstone is never stored, because each log removes its tombstones at a different time.
+    /// The offset of a tombstone is never stored, because replicas remove their tombstones at different times.
+    ///
+    /// - Parameter record: The record. A record without a key is ignored.
+    /// - Parameter producer: The producer whose transaction contains the record, or nil if the record is already
+    ///   committed.
+    /// - Parameter isTracked: True to store the record's offset as the latest offset of its key. If false, the record
+    ///   only removes the offset that was stored for its key.
     package mutating func add(
         _ record: Record, inTransactionOf producer: ProducerID?, isTracked: Bool
     ) {

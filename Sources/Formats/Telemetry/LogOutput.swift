@@ -42,8 +42,10 @@ final class LogOutput: Sendable {
         }
     }
 
-    /// Adds one partition's event to a summary, which is later written as a single log line for all partitions with
-    /// that event. Returns true if no summary of any event was waiting to be written before this call.
+    /// Adds one partition's event to the summary for that event. A summary is later written as a single log line that
+    /// covers all its partitions.
+    ///
+    /// - Returns: True if there were no pending summaries at all before this call.
     func addToSummary(
         _ event: String, _ fields: LogFields, partition: String, totals: KeyValuePairs<String, Int>
     ) -> Bool {

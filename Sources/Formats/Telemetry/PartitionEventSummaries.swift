@@ -3,7 +3,7 @@
 /// Events with the same name and the same fields become one log line, which counts the partitions, adds up their
 /// totals and lists the first partitions by name.
 struct PartitionEventSummaries {
-    /// The maximum number of partitions that a line lists by name.
+    /// The maximum number of partitions that one summary line in the server log lists by name.
     static let listedMax = 10
     /// The maximum number of pending summary lines. At this limit, the caller must call `take` before it adds another
     /// event.
@@ -22,7 +22,10 @@ struct PartitionEventSummaries {
     var isEmpty: Bool { pending.isEmpty }
     var isFull: Bool { pending.count >= Self.pendingMax }
 
-    /// Adds the event of one partition. All events with the same name must have the same names in `totals`.
+    /// Adds one partition's log event to the summary of the events that have the same name and fields.
+    ///
+    /// - Parameter totals: Named counts that the summary adds up over all partitions. For a given event name, every
+    ///   call must pass the same keys in the same order.
     mutating func add(
         _ event: String, _ fields: LogFields, partition: String, totals: KeyValuePairs<String, Int>
     ) {

@@ -33,8 +33,8 @@ public struct ResponseErrors: Equatable, Sendable {
             Entry(code: code, message: message?.isEmpty == false ? message : nil, path: path()))
     }
 
-    /// Prepends the name of an enclosing resource, such as a topic, to the paths of the entries at index `first` and
-    /// later. Does nothing if `name` is empty.
+    /// Adds `name` to the start of the path of each error in `entries`, from index `first` on. `name` identifies the
+    /// resource that the errors belong to, such as a topic. Does nothing if `name` is empty.
     public mutating func addParent(_ name: String, from first: Int) {
         guard !name.isEmpty else { return }
         for index in first..<entries.count { entries[index].path.insert(name, at: 0) }

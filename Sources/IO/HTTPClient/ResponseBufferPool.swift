@@ -1,7 +1,7 @@
 internal import Bytes
 
-/// A pool that reuses the buffers of large response bodies (docs/design/tiered-storage.md). Without the pool, the
-/// allocator would request a new memory mapping from the kernel for each buffer of 4 MiB or more.
+/// A pool that reuses the buffers of large HTTP response bodies (docs/design/tiered-storage.md). Without the pool, each
+/// buffer of 4 MiB or more would cost a new `mmap` call in the allocator.
 struct ResponseBufferPool {
     static let shared = ResponseBufferPool()
 

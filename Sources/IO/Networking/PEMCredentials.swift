@@ -56,7 +56,7 @@ public struct PEMCredentials: Sendable {
     /// authority's key is discarded, so a client that trusts the authority trusts no other certificate.
     public init(generatingForLoopbackValidForDays days: Int32) throws(TLSError) {
         let generated = unsafe ctls_generate_loopback_credentials(days)
-        // SAFETY: `text` frees the returned strings.
+        // SAFETY: `TLSStream.text` frees the C strings that the call above has returned.
         trusted = unsafe TLSStream.text(generated.trusted)
         identity = unsafe TLSStream.text(generated.identity)
         guard trusted != nil, identity != nil else {

@@ -11,8 +11,8 @@ internal import Synchronization
 /// If the process runs out of descriptors, epoll would report a pending connection forever. The listener therefore
 /// keeps a spare descriptor. It releases the spare, accepts and closes the connection, and then reopens the spare.
 final class TCPListener: Listener, @unchecked Sendable {
-    // SAFETY: `port`, `options`, `acceptorLoop` and the closures never change, and `idleSockets` has a lock. The rest
-    // is used on `acceptorLoop` only, after `init`.
+    // SAFETY: `port`, `options`, `acceptorLoop` and the closures never change, and `idleSockets` has a lock. After
+    // `init`, all other properties are accessed only on `acceptorLoop`.
 
     /// The maximum number of connections accepted before the listener yields to other work.
     private static let acceptsPerIterationMax = 64

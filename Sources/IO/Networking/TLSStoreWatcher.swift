@@ -3,10 +3,11 @@ internal import Platform
 internal import Ports
 internal import Synchronization
 
-/// The thread that loads renewed key stores and trust stores for all watched TLS contexts of the process.
+/// The thread that loads renewed key stores and trust stores for all watched TLS contexts of the process. The thread
+/// ends when no watched context is left.
 ///
-/// The thread compares the contents of the files, because Kubernetes replaces a mounted secret by switching a symbolic
-/// link further up the path. The thread ends when no watched context is left.
+/// The thread detects a renewal by comparing the contents of the files. Watching the files themselves would not be
+/// enough, because Kubernetes replaces a mounted secret by switching a symbolic link to a parent directory.
 final class TLSStoreWatcher: Sendable {
     static let shared = TLSStoreWatcher()
 
@@ -14,7 +15,8 @@ final class TLSStoreWatcher: Sendable {
         weak var context: OpenSSLContext?
     }
 
-    /// The watched contexts. The thread is running exactly while this list is not empty.
+    /// The TLS contexts whose key stores and trust stores are watched. The watcher thread runs only while this list is
+    /// not empty.
     private let entries = Mutex<[Entry]>([])
 
     func add(_ context: OpenSSLContext) throws(Errno) {

@@ -16,8 +16,8 @@ public struct ObjectStoreLimits: Hashable, Sendable {
     public var maintenanceThreads = 4
     /// The maximum number of requests of one kind that wait for a thread. Further requests fail with `tooManyRequests`.
     public var queuedRequests = 1_000
-    /// Whether the threads have a lower scheduling priority than the rest of the process
-    /// (docs/design/tiered-storage.md).
+    /// True if the threads that send requests to the object store have a lower scheduling priority than the rest of the
+    /// process (docs/design/tiered-storage.md).
     public var hasLowPriority = false
 
     public init() {}

@@ -1,12 +1,15 @@
 public import Bytes
 public import Ports
 
-/// A sequential writer of a new file that will not be read soon. It bypasses the page cache with `O_DIRECT`, because
-/// allocating and writing back the cache's pages costs several times as much CPU time as one copy
+/// A sequential writer of a new file that will not be read soon.
+///
+/// The writer copies the data into its own buffer, and writes that buffer with `O_DIRECT` to bypass the page cache.
+/// Allocating and writing back the cache's pages would cost several times as much CPU time as this memory copy
 /// (docs/design/backup.md).
 ///
-/// The writer uses the page cache for the file's last partial block, and if the file system rejects direct I/O. The
-/// caller must sync the file, because direct I/O flushes neither the file's metadata nor the disk's cache.
+/// The writer still uses the page cache in two cases: for the file's last partial block, and if the file system rejects
+/// direct I/O. The caller must sync the file, because direct I/O flushes neither the file's metadata nor the disk's
+/// cache.
 public struct DirectFileWriter: ~Copyable {
     /// The size in bytes of one write.
     public static let blockSize = 2 << 20

@@ -131,11 +131,14 @@ final class FileGroupSyncer: Sendable {
         }
     }
 
-    /// Calls `syncfs` to write the file system's dirty metadata blocks, if such a call is due. `requests` are the flush
-    /// requests that have just been synced. `MetadataWriteBackPace` counts their syncs to decide when a call is due.
+    /// Calls `syncfs` from time to time, so that the file system's dirty metadata blocks are written in small portions
+    /// instead of one large burst. `MetadataWriteBackPace` decides when a call is due, based on the number of synced
+    /// files.
     ///
     /// The durability of Kafka records does not depend on this call. If the call fails, this method stores the error.
     /// The next flush that uses `syncfs` then reports the error.
+    ///
+    /// - Parameter requests: The flush requests whose files have just been synced.
     func writeMetadataIfDue(after requests: [FlushQueue.Request]) {
         guard let root else { return }
         let count = requests.reduce(0) { $0 + $1.files.count + $1.paths.count }

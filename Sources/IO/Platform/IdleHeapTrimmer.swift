@@ -10,7 +10,8 @@ public enum IdleHeapTrimmer {
     private static let interval = Duration.seconds(10)
     /// The process counts as idle if it has used less than this CPU time in one interval.
     private static let idleCPUTimeMax = Duration.milliseconds(200)
-    /// The growth of the resident set since the previous trim that justifies another trim.
+    /// Free heap pages are returned to the kernel only if the process's resident memory has grown by at least this many
+    /// bytes since pages were last returned.
     private static let growthBytesMin = 4 << 20
 
     /// Starts the periodic checks on `loop`. Any thread may call this method.
@@ -23,7 +24,7 @@ public enum IdleHeapTrimmer {
         loop.scheduleTimer(at: loop.now + interval) {
             var baseline = residentBytesAfterTrim
             let isIdle = Duration.nanoseconds(martlet_cpu_nanoseconds() - began) < idleCPUTimeMax
-            // A failed measurement returns a negative error number, which skips the trim.
+            // If `martlet_resident_bytes` fails, it returns a negative number, so the heaps are not trimmed.
             if isIdle, Int(martlet_resident_bytes()) >= baseline + growthBytesMin {
                 _ = martlet_trim_heaps()
                 baseline = max(0, Int(martlet_resident_bytes()))

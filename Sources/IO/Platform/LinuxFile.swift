@@ -24,12 +24,13 @@ public final class LinuxFile: PageCachedFile {
     /// Whether the file tracks which byte ranges were read from disk and have not been verified yet.
     private let isWatched = Atomic<Bool>(false)
     private let unchecked = Mutex(UnverifiedRanges())
-    /// The byte ranges that were in the file before this process opened it. A range is removed when the caller has
-    /// checked its contents for corruption and calls `markVerified`. `close` does not evict these ranges from the page
-    /// cache.
+    /// The byte ranges that were already in the file when this process opened it, and that have not been checked for
+    /// corruption yet. `markVerified` removes a range after the check. `close` leaves the unchecked ranges of this
+    /// property in the page cache.
     private let inherited = Mutex(UnverifiedRanges())
-    /// True if `unchecked` or `inherited` contains a byte range. While this flag is false, the zero-copy send path need
-    /// not take the locks of these two properties.
+    /// True if the file has byte ranges that have not been checked for corruption yet. The properties `unchecked` and
+    /// `inherited` store these ranges, each behind a lock. While this flag is false, the zero-copy send path can skip
+    /// both locks.
     private let hasUnchecked = Atomic<Bool>(false)
     /// The error of the first failed sync. The lock is held during a sync, so that no concurrent sync misses the error.
     private let syncFailure = Mutex<FileError?>(nil)

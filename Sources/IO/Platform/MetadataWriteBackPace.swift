@@ -21,8 +21,8 @@ struct MetadataWriteBackPace {
 
     /// Records that `count` files and directories were synced. Returns true if a `syncfs` call is due.
     ///
-    /// After a result of true, the caller must call `portionEnded` to start the pause before the next `syncfs` call.
-    /// This rule also applies if the caller decides to skip the `syncfs` call.
+    /// If this method returns true, the caller must later call `portionEnded`, even if the caller skips the `syncfs`
+    /// call. Until then, no further `syncfs` call becomes due.
     mutating func recordSyncs(_ count: Int, busyLogs: Int, now: Instant) -> Bool {
         syncCount += count
         guard busyLogs >= Self.busyLogsMin, syncCount >= Self.syncsPerPortion, now >= pauseEnd
@@ -31,7 +31,8 @@ struct MetadataWriteBackPace {
         return true
     }
 
-    /// Starts the pause after a `syncfs` call that ran from `start` until `now`.
+    /// Records that a `syncfs` call ran from `start` until `now`. The next call must wait for `pauseFactor` times that
+    /// duration.
     mutating func portionEnded(since start: Instant, now: Instant) {
         pauseEnd = now + (now - start) * Self.pauseFactor
     }

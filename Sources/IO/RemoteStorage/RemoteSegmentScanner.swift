@@ -23,7 +23,8 @@ struct RemoteSegmentScanner: Sendable {
     private var nextOffset: Offset
     /// The position of the first batch that has not been checked completely.
     private var batchStart = 0
-    /// The header bytes received so far of the batch at `batchStart`, while that header is incomplete.
+    /// The pieces of an incomplete batch header that have been received so far. The header belongs to the batch at
+    /// `batchStart`.
     private var headerPieces: [SharedBytes] = []
     /// The header of the batch at `batchStart`, and the checksum of that batch's bytes that have been received so far.
     private var current: (header: RecordBatchHeader, checksum: UInt32)?

@@ -14,8 +14,9 @@ public struct LocatedSegment: Sendable {
     }
 }
 
-/// Two segments that have different records at the same offset and leader epoch, because two clusters have continued
-/// the same log (docs/design/tiered-storage.md).
+/// A conflict between two remote segments that have different records at the same offset and leader epoch. Such a
+/// conflict arises if two clusters have each appended their own records to a copy of the same log
+/// (docs/design/tiered-storage.md).
 public struct SegmentConflict: Sendable, CustomStringConvertible {
     /// The IDs of the segments that must not be added to the remote log metadata. A conflict involves two segments. If
     /// neither segment is in the metadata yet, the list has both IDs, because it is unknown which segment belongs to

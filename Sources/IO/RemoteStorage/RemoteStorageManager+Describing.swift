@@ -4,12 +4,12 @@ internal import Ports
 internal import Records
 public import RemoteLogMetadata
 
-/// The metadata of a remote segment that was found by listing the bucket. The end offset does not rely on the segment's
-/// manifest alone. It has been compared with the start of the next segment, or with this segment's last batch.
+/// The metadata of a remote segment that was found by listing the bucket. The end offset from the segment's manifest
+/// has been checked against the start of the next segment, or against this segment's last batch.
 public struct DescribedSegment: Sendable {
     public let metadata: RemoteSegmentMetadata
-    /// The damage that was found while the segment's end offset was verified, or nil if none was found. A damaged
-    /// segment can still be added to the remote log metadata.
+    /// The error that describes how the segment is damaged, or nil if the verification of its end offset found no
+    /// damage. A damaged segment can still be added to the remote log metadata.
     public let damage: RemoteStorageError?
 }
 

@@ -29,11 +29,11 @@ extension RemoteStorageManager {
         }
     }
 
-    /// The number of bytes that one request reads back.
+    /// The maximum number of bytes that one request downloads when an uploaded object is read back for verification.
     private static let readBackBytes: Int64 = 8 << 20
 
-    /// Uploads an object whose key is unique. Unless the store verifies uploads itself, this method then reads the
-    /// object back, and fails with `corrupt` if the bytes differ.
+    /// Uploads `content` under `key`, which no other object may use. Unless the object store verifies uploads itself,
+    /// this method then reads the object back, and fails with `corrupt` if the bytes differ.
     public func writeVerified(
         _ content: any ObjectContent, to key: String, completion: @escaping Completion<Void>
     ) {

@@ -137,7 +137,8 @@ extension RemoteStorageManager {
                 .unreadableContent, "The local log cannot be read: \(failure)")
             return completion(.failure(.store(cause)))
         }
-        // The scan continues after a difference, because a later batch can show that the object is corrupt.
+        // Scan the remote segment to its end, even if a batch already differs from the local log. A later batch can
+        // show that the remote segment is corrupt.
         guard !scanner.isFinished else { return completion(.success(comparison.firstDifference)) }
         // A compressed or encrypted segment is stored in chunks. Request whole chunks, so that no chunk is downloaded
         // twice.

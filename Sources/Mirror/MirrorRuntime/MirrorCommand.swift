@@ -22,7 +22,7 @@ final class MirrorCommand {
     /// the mirror has updated its own metadata since the command computed that change.
     private static let conflictBackoff = Duration.milliseconds(20)
     private static let conflictTimeout = Duration.seconds(10)
-    /// The time for which a failover waits for the progress reports of all leaders, and the pause between two queries.
+    /// How long a failover waits for all partition leaders to report their progress, and how often it queries them.
     private static let leaderTimeout = Duration.seconds(10)
     private static let leaderBackoff = Duration.milliseconds(200)
 
@@ -97,7 +97,7 @@ final class MirrorCommand {
             clusterID: context.node.clusterID, broker: context.brokerSettings)
     }
 
-    /// Submits the change that `derive` returns for the current metadata, and finishes the command.
+    /// Submits the metadata change that `derive` computes, and reports the outcome as the command's result.
     private func submit(
         until deadline: Instant? = nil,
         _ derive: @escaping () throws(MirrorError) -> ClusterMirrorChange
@@ -259,7 +259,7 @@ final class MirrorCommand {
         }
     }
 
-    /// Compares the logs of the topics that both clusters have, and starts to mirror the selected topics.
+    /// Starts to mirror the selected topics. Compares a topic's logs first if both clusters already have the topic.
     private func start(
         _ configs: [Identifier: SourceTopicConfigs], with client: SourceCluster,
         in topology: ClusterTopology
@@ -302,8 +302,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Adds `summary` to the command's result. A non-nil `rejection` means that the operator must repeat the command
-    /// with an additional flag. The method then throws, or adds a warning in a dry run.
+    /// Stores `summary` in the command's result. If `rejection` is set, this method throws it as an error (a dry run
+    /// only adds a warning). A rejection tells the operator to repeat the command with an additional flag.
     private func report(_ summary: [String], rejection: String?) throws(MirrorError) {
         result.summary = summary.map { $0.truncated(toBytes: 4_000) }
         guard let rejection else { return }
@@ -378,8 +378,8 @@ final class MirrorCommand {
                 if let problem = found.error?.description ?? found.value?.problem {
                     return reject(Self.uncheckedSource(problem))
                 }
-                // Compare the log end offsets only for the source topics that are writable again. A topic that is still
-                // read-only can have received only transaction markers since the failover.
+                // Check whether the source topics have received records since the failover. Skip the topics that are
+                // still read-only, because they can have received only transaction markers.
                 let readOnly = Set((found.value?.configs ?? [:]).filter(\.value.isFenced).keys)
                 let writable = topics.filter { !readOnly.contains($0.name) }
                 completeFences(of: readOnly.sorted(), with: client) { [self] in
@@ -416,8 +416,8 @@ final class MirrorCommand {
         of topics: [MirroredTopic], with client: SourceCluster, in topology: ClusterTopology
     ) {
         let sourceTopics = SourceTopic.all(in: topology)
-        // Expect each source partition to end at the last failover offset that the mirror has stored for it. A
-        // partition that was added to the source cluster later has no such offset, and must be empty.
+        // Expect each source partition to still end at the offset at which it failed over. A partition that was added
+        // to the source cluster later has no such offset, and must be empty.
         let expected = topics.flatMap { topic in
             let cuts = topic.state.partitions
             return (0..<max(cuts.count, sourceTopics[topic.name]?.partitionCount ?? 0)).map {
@@ -456,8 +456,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Begins a failover after all partition leaders have reported their progress, or at `deadline`. Without a report,
-    /// the failover truncates a partition to the offset stored in the metadata, even if more records were copied.
+    /// Begins a failover once all partition leaders have reported how far they have copied, or at `deadline`. A
+    /// partition without a report is truncated to its failover offset in the metadata, even if it has more records.
     private func stop(until deadline: Instant) throws(MirrorError) {
         guard let choice = FailoverChoice(rawValue: command.failoverChoiceCode) else {
             throw MirrorError("The failover choice \(command.failoverChoiceCode) is not supported.")

@@ -84,8 +84,9 @@ final class MirrorService: ClusterMirrorService {
     /// interrupted.
     private func worker(of name: Identifier) -> Worker? {
         guard var definition = manager.context.image.definition(ofMirror: name) else { return nil }
-        // When comparing the definitions, ignore the list of selected topics that cannot be copied. The coordinator
-        // itself updates that list, so a change of the list must not restart the coordinator.
+        // Ignore `unprotectedTopics` when comparing the old and the new definition. That property lists the topics that
+        // the mirror should copy but cannot copy. The mirror's coordinator updates the list itself, so a change of the
+        // list must not restart the coordinator.
         definition.unprotectedTopics = []
         if let known = workers[name], known.definition == definition { return known }
         let keepsCopies =

@@ -4,11 +4,12 @@ package import Model
 
 /// The contents of the snapshot with which a recovered quorum starts (decision 0148). This type performs no I/O.
 ///
-/// The lost controllers may have committed records that the surviving node's copy of the metadata lacks. Those records
-/// assigned offsets, epochs and producer IDs that brokers and clients still use. Each of these counters therefore
-/// advances by more than the lost records can have used, so that no value is assigned twice.
+/// The lost controllers may have committed records that the surviving node's copy of the metadata lacks. The lost
+/// records may have assigned offsets, epochs and producer IDs that brokers and clients still use. The snapshot
+/// therefore raises each of these counters by a large margin, so that no value is assigned twice.
 ///
-/// The lost records may also have moved replicas or changed retention, so the snapshot starts a `DeletionHold`.
+/// The lost records may also have moved replicas or changed retention. The snapshot therefore forbids the brokers to
+/// delete data until an operator confirms the recovery (`DeletionHold`).
 package struct RecoveredMetadata {
     /// The amount by which the recovery raises the metadata log offset. A broker epoch is an offset in that log, so the
     /// new broker epochs exceed the epochs that the lost controllers have assigned.
@@ -111,10 +112,12 @@ package struct RecoveredMetadata {
         let surviving = complete.filter { !lostBrokers.contains(BrokerID($0)) }
         let lastLeader = stored.leader >= 0 ? stored.leader : stored.lastKnownElr?.first
         let isLastLeaderLost = lastLeader.map { lostBrokers.contains(BrokerID($0)) } ?? true
-        // If all ISR and ELR members and the last leader are lost, and exactly one other replica survives, that replica
-        // becomes the leader. The replica may really still have been in the ISR, because the metadata record that
-        // removed it may never have been committed. An example is a record that was written during the controlled
-        // shutdown of the surviving node.
+        // If the last leader and all ISR and ELR members are lost, and exactly one other replica survives, that replica
+        // becomes the leader.
+        //
+        // That replica may in fact still be in sync. The stored metadata shows it outside the ISR, but the record that
+        // removed it from the ISR may never have been committed. This can happen if the record was written during the
+        // surviving node's controlled shutdown.
         var onlyCopy: Int32?
         if surviving.isEmpty, isLastLeaderLost, let topic = image.topic(TopicID(stored.topicID)) {
             unavailablePartitions.append(TopicPartition(topic.name, stored.partitionID))

@@ -7,8 +7,8 @@ internal import RequestDispatch
 internal import ServerCore
 
 extension BrokerServer {
-    /// Returns the cluster state from which this node computes its health metrics, for the simulator. Unlike the
-    /// metrics, the result includes the node's metadata even if that metadata is stale.
+    /// Returns the cluster state from which this node computes its health metrics. The simulator calls this method. The
+    /// result includes the node's metadata even if that metadata is stale, whereas the metrics ignore stale metadata.
     ///
     /// - Parameter runOnLoop: Runs a closure synchronously on one of the node's event loops.
     package func observeHealth(runOnLoop: (any EventLoop, () -> Void) -> Void)

@@ -74,7 +74,8 @@ public struct LocalReplicaStatus: Equatable, Sendable {
     public let cleanedUpTo: Offset
     /// True if recovery has found that the log may lack acknowledged records.
     public internal(set) var isIncomplete = false
-    /// True if the log may lack tombstones or transaction markers, because the replica has missed a compaction.
+    /// True if the log may lack tombstones or transaction markers, because the leader compacted records before this
+    /// replica had fetched them.
     public internal(set) var needsRebuild = false
     /// The newest record batches of the partition log, which the log keeps in memory. Each element holds only whole
     /// batches.

@@ -21,9 +21,11 @@ public import TieredStorage
 /// A running node: broker, controller or both.
 ///
 /// At startup the node checks and locks its directories, binds its listeners, and opens its logs, recovering them after
-/// an unclean shutdown. The node accepts clients once its own metadata shows that it is unfenced. At shutdown the node
-/// transfers leadership, closes the logs and writes the clean shutdown marker. Last, it removes the guard directories,
-/// which prevent Apache Kafka from starting on log directories that are not ready for Kafka.
+/// an unclean shutdown. The node accepts clients once its own metadata shows that it is unfenced.
+///
+/// At shutdown the node transfers leadership, closes the logs and writes the clean shutdown marker. Last, the node
+/// removes the guard from each log directory. A guard is a subdirectory that prevents Apache Kafka from starting while
+/// the log directory's files are not ready for Kafka.
 public final class BrokerServer: Sendable {
     let node: Node
     let shards: [LoopBound<Shard>]

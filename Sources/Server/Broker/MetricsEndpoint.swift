@@ -12,8 +12,10 @@ internal import Telemetry
 /// The handler of `GET /metrics` on one listener. It decides whether a client receives the series that contain names of
 /// topics, groups, users and clients (docs/design/security.md).
 struct MetricsEndpoint: Sendable {
-    /// The components that all HTTP listeners of a node share: a metrics collector that includes resource names, a
-    /// collector that omits them, and the readiness check for replicas.
+    /// The components that all HTTP listeners of a node share:
+    /// - a metrics collector that includes the names of topics, groups, users and clients
+    /// - a metrics collector that omits these names
+    /// - the check with which `/ready` tests whether the broker's replicas have caught up
     struct Collectors: Sendable {
         fileprivate let withNames: LoopBound<MetricsCollector>
         fileprivate let withoutNames: LoopBound<MetricsCollector>

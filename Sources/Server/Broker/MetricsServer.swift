@@ -13,9 +13,9 @@ extension HTTPResponse {
 /// The listener for `GET /metrics`, `/ready` and `/live`. It listens on `http.listener` and runs on
 /// `NodeEnvironment.httpLoop`.
 ///
-/// The listener does not parse requests itself, but hands each connection to one of two servers. It first offers the
-/// connection to the web console. If the console declines, the connection goes to a separate HTTP server in this
-/// process. The two servers therefore cannot delay each other (docs/design/tools-and-console.md).
+/// The listener does not parse requests itself. It first offers each connection to the web console. If the console
+/// declines, the listener passes the connection to a separate HTTP server in this process. Because the console and that
+/// HTTP server handle different connections, they cannot delay each other (docs/design/tools-and-console.md).
 final class MetricsServer: Sendable {
     /// The maximum number of connections that have not yet sent the start of a request.
     private static let unreadConnectionsMax = 128

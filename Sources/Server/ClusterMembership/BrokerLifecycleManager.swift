@@ -67,9 +67,9 @@ package final class BrokerLifecycleManager {
     var readyToServe: (() -> Void)?
     /// Called when the controlled shutdown has finished and the process may stop.
     var shutdownCompleted: (() -> Void)?
-    /// Called after each failed registration attempt while another process uses this broker's ID. The argument is true
-    /// if the active controller has rejected the attempt with DUPLICATE_BROKER_REGISTRATION, and false if the attempt
-    /// has failed for another reason.
+    /// Called after each failed registration attempt, once this broker has detected that another process uses the same
+    /// broker ID. The argument is true if the active controller responded with DUPLICATE_BROKER_REGISTRATION, and false
+    /// for any other failure.
     var duplicateRejected: ((_ hasReachedController: Bool) -> Void)?
     /// Called when this manager needs an immediate check of whether the storage is stalled. The callback must run the
     /// check and pass the result to `storageChecked`.

@@ -147,9 +147,10 @@ package final class ControlPlane {
         }
     }
 
-    /// Enables the check that stops this node if it was restored from a different restore point, or with a different
-    /// replica placement, than the rest of the cluster. `bootstrap` contains the values for this node. See
-    /// `RestorePlanCheck`.
+    /// Enables the check that this node was restored from a backup in the same way as the rest of the cluster
+    /// (`RestorePlanCheck`). The check stops the node if the restore point or the replica placement differs.
+    ///
+    /// - Parameter bootstrap: The metadata records that contain this node's restore point and replica placement.
     package func checkRestorePlan(in bootstrap: [MetadataRecord]) {
         publisher.restorePlanCheck = RestorePlanCheck(bootstrap: bootstrap)
         publisher.failed = { [weak self] in self?.failed?($0) }
@@ -316,8 +317,9 @@ package final class ControlPlane {
         handle.fail(.file(cause), log: node.log, notifying: logOwners[0])
     }
 
-    /// Removes the stored broker epoch from each log directory before the broker requests a controlled shutdown. If the
-    /// process is killed during the shutdown, the next startup must not assume that the shutdown was clean.
+    /// Removes the stored broker epoch from each log directory before the broker requests a controlled shutdown. The
+    /// next startup then knows the previous broker epoch only if it finds a clean shutdown marker. A process that is
+    /// killed during the shutdown is therefore not mistaken for one that has shut down cleanly.
     private func withdrawStoredRegistration(then completion: @escaping () -> Void) {
         var missing = 1
         let directoryDone = {

@@ -55,8 +55,10 @@ package enum MembershipFields {
 
     // MARK: BrokerHeartbeat request
 
-    /// Encodes the reports. Their log start offsets are a second field in the same order, which is omitted if all of
-    /// these offsets are zero.
+    /// Encodes the log end offsets of a broker's replicas as tagged fields.
+    ///
+    /// The first field lists `logEnds`. A second field lists the log start offsets of the same replicas, in the same
+    /// order. The second field is omitted if all log start offsets are zero.
     static func fields(_ logEnds: [ReplicaLogEnd]) -> [RawTaggedField] {
         let ends = encode(logEnds, as: .logEnds) { writer, logEnd in
             write(logEnd.request, to: &writer)

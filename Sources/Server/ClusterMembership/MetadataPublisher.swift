@@ -24,7 +24,8 @@ package final class MetadataPublisher {
     /// The last replayed offset, including the records of an open metadata transaction.
     package private(set) var replayedOffset = Offset.none
     private var applied: [Offset]
-    /// The offset of the published image in which this broker most recently became unfenced, or nil while it is fenced.
+    /// The metadata offset at which the publisher saw this broker change from fenced to unfenced, or nil while the
+    /// broker is fenced.
     private var unfencedSince: Offset?
     private var isArmed = false
     /// Determines when the publisher may send its first metadata image to the shards.
@@ -70,13 +71,15 @@ package final class MetadataPublisher {
     private var hasACLChanges = true
     /// True if replayed SCRAM credential changes have not been published to the shards yet.
     private var hasNewCredentials = true
-    /// The end offset and epoch of the local metadata log at startup. The shards start with the SCRAM credentials that
-    /// were stored up to this offset. While the replay of the log is below this offset, the replayed credentials are
-    /// older and must not replace the shards' credentials.
+    /// The end offset and epoch that the local metadata log had at startup. At startup, the shards (the broker's event
+    /// loops) already receive the SCRAM credentials as of this offset. Until the replay of the log reaches this offset,
+    /// the replayed credentials may be outdated, and must not be passed to the shards.
     var storedEnd = OffsetAndEpoch(offset: .zero, epoch: .zero)
-    /// True once the replay has passed all records that the local metadata log had at startup (`storedEnd`). A newer
-    /// quorum leader may have overwritten the last of these records. The value therefore also becomes true when the
-    /// replay reaches a record with a later epoch than `storedEnd`.
+    /// True once the replay has reached `storedEnd`, the position at which the local metadata log ended at startup.
+    ///
+    /// The value also becomes true when the replay reaches a record whose leader epoch is higher than
+    /// `storedEnd.epoch`. This second rule is needed because a new quorum leader may have overwritten the end of the
+    /// local log.
     private(set) var hasReplayedStoredLog = false
     /// True once the quorum has delivered committed metadata records. Until then, the metadata loaded from disk may
     /// lack recent ACLs.
@@ -280,8 +283,9 @@ package final class MetadataPublisher {
 }
 
 extension MetadataRecord {
-    /// True for a `balancer.…` config, and for the configs that store the state of tiered storage. These configs change
-    /// often and are read from the metadata image, so they must not make every node reload its TLS keys.
+    /// True if the record changes a `balancer.…` config, or a config that stores the state of tiered storage. Other
+    /// config changes make a node reload its dynamic configs, including its TLS keys. These configs are exempt, because
+    /// they change often and are read directly from the metadata image.
     fileprivate var storesClusterState: Bool {
         guard case .config(let record) = self else { return false }
         return record.name.hasPrefix("balancer.")

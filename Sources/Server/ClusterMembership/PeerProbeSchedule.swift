@@ -16,7 +16,9 @@ struct PeerProbeSchedule {
     private struct State {
         /// The number of ticks since the first probe that has not succeeded, or nil after a successful probe.
         var failingTicks: Int?
-        /// The part of `failingTicks` in which a probe had connected, and was only waiting for the peer's response.
+        /// The number of ticks during which a probe was connected to the peer and was waiting for the response.
+        /// `failingTicks` includes these ticks, but they do not count toward the timeout that makes the peer
+        /// unreachable.
         var waitingTicks = 0
         /// The number of ticks since the last probe started.
         var ticksSinceProbe = PeerProbeSchedule.ticksBetweenProbes
@@ -56,8 +58,9 @@ struct PeerProbeSchedule {
 
     /// Advances the time by one tick, and returns the peers to probe now.
     ///
-    /// - Parameter waiting: The peers whose probes have connected, but have no response yet. Such a peer is probably
-    ///   overloaded, and moving its leaderships would add to its load. This tick does not make such a peer unreachable.
+    /// - Parameter waiting: The peers that have accepted a probe's connection, but have not responded yet. For these
+    ///   peers, the tick does not count toward the timeout after which a peer is considered unreachable. Such a peer is
+    ///   probably just overloaded, and moving its partition leaderships would add to its load.
     mutating func tick(peers: [Peer], waiting: Set<Peer> = []) -> [Peer] {
         states = states.filter { peers.contains($0.key) }
         return peers.filter { peer in

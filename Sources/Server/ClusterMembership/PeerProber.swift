@@ -29,7 +29,7 @@ final class PeerProber {
     /// Returns all nodes that this node could probe. `schedule` selects the probed peers among these nodes.
     private let candidates: () -> [Target]
     private var schedule: PeerProbeSchedule
-    /// The address of each node that this node could probe, as of the last timer tick.
+    /// The address of each node that is a candidate for probing. Each timer tick updates these addresses.
     private var targets: [BrokerID: Target] = [:]
     /// The connection of each probe in flight.
     private var connections: [Peer: PeerConnection] = [:]
@@ -64,8 +64,8 @@ final class PeerProber {
         }
     }
 
-    /// Returns the prober of the other voters, which is idle while this node is an observer. Returns nil if the node is
-    /// not a controller.
+    /// Returns a `PeerProber` that checks whether this controller can connect to the other voters. The prober does
+    /// nothing while this node is an observer. Returns nil if the node is not a controller.
     static func ofVoters(node: Node, quorum: RaftClient) -> PeerProber? {
         guard node.configuration.isController else { return nil }
         let listeners = node.configuration.controllerListenerNames
@@ -93,7 +93,9 @@ final class PeerProber {
         targets = Dictionary(candidates.map { ($0.peer.id, $0) }) { $1 }
         let peers = PeerProbeSchedule.peers(
             of: node.configuration.nodeID, among: candidates.map(\.peer))
-        // The results for voters cause no change in the cluster, so a slow voter can count as unreachable.
+        // A broker that has accepted the connection but has not responded yet does not count as unreachable, because it
+        // could then lose its leaderships. A slow voter needs no such exception, because reporting a voter as
+        // unreachable changes nothing in the cluster.
         let waiting = listener == .broker ? connections.filter(\.value.isEstablished) : [:]
         for peer in schedule.tick(peers: peers, waiting: Set(waiting.keys)) {
             if let target = targets[peer.id] { probe(target) }

@@ -14,10 +14,11 @@ enum StallFencing: Equatable {
     case committed
     case requestingFence
 
-    /// Updates the state after a check of whether the broker's storage is stalled.
+    /// Updates the state with the result of a check for stalled storage.
     ///
-    /// - Parameter isFenced: True if the broker is already fenced. If its storage is stalled, the broker then asks to
-    ///   stay fenced, without first testing whether the controller can commit a record.
+    /// - Parameter isFenced: True if the broker is already fenced. A fenced broker with stalled storage immediately
+    ///   asks to stay fenced. An unfenced broker asks to be fenced only after a test has shown that the controller can
+    ///   still commit metadata records.
     mutating func storageChecked(isStalled: Bool, isFenced: Bool, hasActivePeer: Bool) {
         if isStalled, isFenced || self == .requestingFence {
             self = .requestingFence
@@ -28,8 +29,9 @@ enum StallFencing: Equatable {
         }
     }
 
-    /// Records that the controller has committed a test record. A broker with stalled storage requests this commit in a
-    /// heartbeat, to find out whether the controller could also commit the broker's fencing.
+    /// Records that the controller has committed a metadata record as a test. A broker with stalled storage requests
+    /// this test in a heartbeat before it asks to be fenced, because fencing helps only if the controller can still
+    /// commit changes.
     ///
     /// - Returns: True if the caller must now check again whether the storage is stalled.
     mutating func commitConfirmed() -> Bool {

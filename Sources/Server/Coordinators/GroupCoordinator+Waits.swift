@@ -7,9 +7,9 @@ internal import Telemetry
 internal import Wire
 
 extension GroupCoordinator {
-    /// Logs a warning about the group whose members have waited longest for their assignment from this coordinator, if
-    /// the wait has reached `FailureEvents.stallTime` (decision 0518). `CoordinatorManager` calls this method once a
-    /// second.
+    /// Logs a warning if a group's members have waited at least `FailureEvents.stallTime` for this coordinator to
+    /// assign their partitions (decision 0518). If several groups are waiting, the warning names only the group with
+    /// the longest wait. `CoordinatorManager` calls this method once a second.
     func checkWaitingGroups() {
         let now = context.loop.now
         let waits = stateMachine.coordinatorWaits(now: now, time: context.loop.wallTime)

@@ -21,8 +21,8 @@ package final class GroupCoordinator: Coordinator {
     package private(set) var stateMachine: GroupCoordinatorShard
     let streamsTopics: StreamsTopicCreator
     var subscribers = RegexSubscriberPrincipals()
-    /// The rebalances in which a group's members are waiting for this coordinator. Each value is the time at which
-    /// `checkWaitingGroups` first saw the members waiting.
+    /// The rebalances that are waiting for this coordinator to act, and not for a group member. Each value is the time
+    /// at which `checkWaitingGroups` first saw that the rebalance was waiting.
     var waitStarts: [CoordinatorWait: Instant] = [:]
 
     init(_ partition: Partition, epoch: LeaderEpoch, coordinatorManager: CoordinatorManager) {

@@ -11,7 +11,8 @@ internal import ServerCore
 internal import Wire
 internal import WireMessages
 
-/// The requests about cluster mirrors that the nodes of the destination cluster send to each other.
+/// The methods that send and handle requests about cluster mirrors. These requests are exchanged between the nodes of
+/// the destination cluster.
 extension MirrorManager {
     private static let queryTimeout = Duration.seconds(5)
 

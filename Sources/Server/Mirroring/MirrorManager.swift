@@ -38,10 +38,11 @@ public struct ClusterMirrorBackend: Sendable {
 }
 
 /// The component that applies the state of cluster mirrors to the replicas and group coordinators of one shard
-/// (decision 0380).
+/// (decision 0380). A shard is the part of a broker that runs on one event loop.
 ///
-/// The manager derives the remaining work only from the metadata image and the logs. It can therefore repeat that work
-/// in a periodic pass until the work has succeeded. No pass runs while the cluster has no mirrored topic.
+/// The manager periodically determines the remaining work from the metadata image and the logs alone. Work that has
+/// failed is therefore retried until it succeeds. This periodic pass does not run while the cluster has no mirrored
+/// topic.
 package final class MirrorManager {
     private static let idleInterval = Duration.seconds(1)
     /// The interval between the manager's passes over the mirrored topics while a failover or a failback is in

@@ -8,12 +8,13 @@ internal import Replicas
 internal import Replication
 internal import ServerCore
 
-/// The component that commits mirrored group offsets to the group coordinators of one shard. The mirrors have copied
-/// these offsets from their source clusters. The writer also makes the shard's share coordinators discard the delivery
-/// state of the records that a mirror removes.
+/// Commits the group offsets that mirrors have copied from their source clusters to the group coordinators of one
+/// shard. When a mirror removes records, this writer also makes the shard's share coordinators discard the delivery
+/// state of these records.
 ///
-/// The writer reads the copied offsets from the shard's own metadata image, and runs on the coordinators' event loop.
-/// Once that image shows that a topic has failed over, no delayed copied offset can therefore reach a coordinator.
+/// A copied offset must not reach a coordinator after the topic has failed over. The writer therefore runs on the
+/// coordinators' event loop, and reads the copied offsets from the shard's own metadata image. As soon as that image
+/// shows the failover, no more copied offsets can arrive.
 final class MirroredOffsetWriter {
     /// The state of one attempt to write all copied group offsets of one topic to this shard's coordinators.
     private final class Pass {
@@ -32,8 +33,8 @@ final class MirroredOffsetWriter {
     /// source cluster. An entry is discarded if the topic's mirror state or the coordinators change, so that the
     /// offsets are committed again.
     private var passes: [TopicID: Pass] = [:]
-    /// For each topic, the consumer groups that had members in this cluster during the latest attempt to write the
-    /// group offsets from the source cluster.
+    /// For each topic, the consumer groups that were active (had members) in this cluster when this writer last tried
+    /// to commit the group offsets from the source cluster.
     private(set) var groupsWithMembers: [TopicID: [Identifier]] = [:]
 
     init(_ replicaManager: ReplicaManager, _ coordinatorManager: CoordinatorManager) {
@@ -47,7 +48,7 @@ final class MirroredOffsetWriter {
     }
 
     /// Returns the partitions of `internalTopic` (`__consumer_offsets` or `__share_group_state`) whose coordinators run
-    /// on this shard. Returns an empty list until this writer has successfully written the offset changes for all
+    /// on this shard. The list is empty until this writer has finished updating the groups' offsets for all of the
     /// mirrored `topics`.
     func finishedPartitions(of internalTopic: Identifier, for topics: [TopicID]) -> [Int32] {
         let isFinished = topics.allSatisfy { id in
@@ -57,7 +58,8 @@ final class MirroredOffsetWriter {
         return coordinatorEpochs.keys.filter { $0.topicID == id }.map(\.partition).sorted()
     }
 
-    /// Returns the groups of this shard's coordinators that have committed offsets in a topic.
+    /// Returns the groups that have committed offsets for `topic`. The result covers only the group coordinators of
+    /// this shard.
     func groups(withOffsetsIn topic: Identifier) -> [Identifier] {
         coordinatorManager.coordinatorsInOrder.filter { $0.rejection == nil }
             .flatMap { $0.stateMachine.groups(withOffsetsIn: topic) }
@@ -122,8 +124,10 @@ final class MirroredOffsetWriter {
                 // A group that already consumes the mirrored topic keeps its own offset if all of the following hold:
                 // - The offset is ahead of the offset that was copied from the source cluster.
                 // - The offset is not beyond the point at which the failover truncates the log.
-                // - After a failback, the offset is beyond the records that both clusters shared. The group may have
-                //   committed a lower offset together with output records that the failback has removed.
+                // - After a failback, the offset is beyond the last record that both clusters had in common.
+                //
+                // The last condition is needed because the group may have committed a lower offset together with output
+                // records. The failback may have removed these output records.
                 let cut = state.partitions[Int(wanted.index)]
                 let isOwnProgress = offset > max(wanted.offset, cut.sharedEndOffset)
                 if hasMembers, isOwnProgress, offset <= cut.endOffset { continue }
@@ -139,13 +143,15 @@ final class MirroredOffsetWriter {
         commit(request, with: coordinator, in: pass)
     }
 
-    /// Lowers each committed group offset that is beyond the offset at which the mirror truncates the log, to that
-    /// truncation offset. New records reuse the truncated offsets, so the group would otherwise skip these records.
+    /// Moves the consumer groups back to the offsets at which the mirror truncates the logs. Only committed offsets
+    /// beyond the truncation offset are changed. New records reuse the truncated offsets, so the groups would otherwise
+    /// skip the new records.
     private func lowerOffsetsBeyondCut(
         of topic: TopicImage, _ state: MirroredTopicState, in pass: Pass
     ) {
-        // During a failback, commit the new group offsets with the start time of the failback as their timestamp. With
-        // the current time, `rewindDivergentOffsets` would assume that the group had committed them after the failback.
+        // During a failback, use the start time of the failback as the commit timestamp of the lowered offsets. If the
+        // timestamp were the current time, `rewindDivergentOffsets` would assume that the group itself had committed
+        // these offsets after the failback.
         let isDivergent = state.phase == .logTruncation && state.failbackTimeMs >= 0
         let time = isDivergent ? Timestamp(state.failbackTimeMs) : nil
         moveOffsets(of: topic, state, time: time, in: pass) { _, index, current in

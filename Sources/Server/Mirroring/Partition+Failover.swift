@@ -19,8 +19,9 @@ extension Partition {
     /// producer state. Without that reset, the local producer could be fenced, or its batches could be mistaken for
     /// duplicates.
     ///
-    /// If the failover cancels a failback and the log keeps the records that were produced in this cluster, no marker
-    /// is needed. This cluster's own transaction coordinators then end the open transactions.
+    /// No marker is needed if the failover cancels a failback (the mirroring back to the original cluster) before the
+    /// failback has changed the log. The open transactions then belong to this cluster, so this cluster's transaction
+    /// coordinators end them.
     var nextFailoverMarker: (producer: ProducerID, epoch: Int16, marker: EndTransactionMarker)? {
         guard let mirror, !mirror.cut.keepsOwnRecords, let producers = log.producers else {
             return nil

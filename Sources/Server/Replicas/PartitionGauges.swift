@@ -36,9 +36,9 @@ package final class PartitionGauges {
     /// The number of gauge refreshes between log size updates, which are costly because they sum over all segments.
     private static let roundsBetweenSizes = 10
     private var round = 0
-    /// How long a newly elected leader of a tiered topic may take to compare its log with the remote segments. The unit
-    /// is the interval at which the gauges are refreshed. If the comparison takes longer, the metrics and the health
-    /// checks report the log as unusable.
+    /// The number of gauge refreshes within which a newly elected leader of a tiered topic must finish comparing its
+    /// log with the remote segments. If the comparison takes longer, the metrics and the health checks report the log
+    /// as unusable.
     private static let remoteCheckRoundsMax = 30
     /// For each partition whose log is currently unusable, the number of consecutive refreshes of the gauges during
     /// which that log has been unusable.
@@ -168,7 +168,8 @@ package final class PartitionGauges {
         var producers: Int64 = 0
         /// The high watermark of each partition that this broker leads and that has uncommitted records.
         var uncommitted: [(partition: TopicPartition, offset: Offset)] = []
-        /// The first offset of the oldest open transaction of each leader that has an open transaction.
+        /// The first offset of the oldest open transaction in each partition that this broker leads. Partitions without
+        /// an open transaction are omitted.
         var openTransactions: [(partition: TopicPartition, offset: Offset)] = []
 
         mutating func add(_ partition: Partition) {

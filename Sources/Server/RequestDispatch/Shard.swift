@@ -9,11 +9,13 @@ package import Replicas
 package import RequestPipeline
 package import ServerCore
 
-/// The components of one event loop. The shard creates and connects these components, and request handlers access them
-/// through the shard.
+/// The components that run on one event loop. The shard creates and connects these components, and request handlers
+/// access them through the shard.
 ///
-/// A partition's key assigns it to one shard for the life of the process, so partition state needs no locks. There are
-/// no weak references to a shard (docs/design/requests.md).
+/// Each partition belongs to the same shard for the life of the process, so partition state needs no locks.
+///
+/// Do not create a weak reference to a shard, because that would slow down every later retain and release of the shard
+/// (docs/design/requests.md).
 package final class Shard {
     package let context: ShardContext
     package let replicaManager: ReplicaManager

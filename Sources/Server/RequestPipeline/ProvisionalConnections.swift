@@ -8,14 +8,18 @@ internal import Wire
 /// The connections of one event loop that exceed a connection limit, but stay open provisionally because they may come
 /// from another node. Only the inter-broker listener and the controller listeners have such connections.
 ///
-/// A flood of connections must not keep a follower from connecting, and the source address does not identify a broker.
-/// A connection over the limit therefore stays open until its requests show whether the peer is a node. The connection
-/// passes through these states (docs/design/requests.md):
+/// A follower must be able to connect even during a flood of connections. However, the source address does not show
+/// whether the peer is a broker. A connection over the limit therefore stays open until its requests show whether the
+/// peer is a node. The connection passes through these states (docs/design/requests.md):
 ///
 ///     silent ──ApiVersions with a broker's client id──► announced ──inter-broker request──► admitted
 ///
-/// The connection is rejected if it sends any other request, if it times out, if it is evicted to make room for another
-/// connection, or if the capacity that is reserved for other brokers (`PeerReserve`) is used up.
+/// The connection is rejected in these cases:
+///
+/// - It sends a request that the diagram does not show.
+/// - It times out.
+/// - It is evicted to make room for another connection.
+/// - The capacity that is reserved for other brokers (`PeerReserve`) is used up.
 final class ProvisionalConnections {
     /// The upper bound on the number of provisional connections per event loop.
     static let capacityMax = 128

@@ -322,7 +322,9 @@ extension RequestContext {
         monitor?.clientThrottled(monitoredRequest, for: length, by: quota)
     }
 
-    /// Records that a consumer has received no records of `partition`, although the log continues beyond `offset`.
+    /// Records that a consumer's fetch has returned no records, although the log of `partition` has more records.
+    /// `offset` is the end of the records that the consumer may read, and `cause` explains why the later records are
+    /// not readable yet.
     package func recordWait(for partition: String, at offset: Offset, cause: String) {
         monitor?.consumerWaited(
             monitoredRequest, partition: partition, offset: offset, cause: cause)

@@ -96,9 +96,9 @@ struct CommittedLog {
 
     /// Discards the committed records from `offset` on, as if they had never been written.
     ///
-    /// This method differs from `forget` only for a compacted log. Suppose that a remaining record has the same key as
-    /// a discarded record. After `forget`, compaction may still remove the remaining record. After `rewind`, the
-    /// checker reports that removal as a violation.
+    /// This method differs from `forget(from:)` only for a compacted log, in which compaction may remove a record only
+    /// if a later record has the same key. A record that `forget(from:)` has discarded still counts as such a later
+    /// record. A record that this method has discarded does not count.
     mutating func rewind(to offset: Offset) {
         forget(from: offset)
         records = records?.withoutForgottenKeys

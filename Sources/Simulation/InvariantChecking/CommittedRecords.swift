@@ -24,15 +24,16 @@ struct CommittedRecords {
 
     /// Discards the records from `offset` on.
     ///
-    /// A discarded record may have the same key as an earlier record, so a replica's compaction may already have
-    /// removed the earlier record. The checker therefore continues to allow the earlier record to be missing.
+    /// If an earlier record has the same key as a discarded record, the checker still allows the earlier record to be
+    /// missing from a replica. The replica's compaction may have removed it while the discarded record still existed.
     mutating func forget(from offset: Offset) {
         records.removeSubrange(firstIndex(from: offset)...)
     }
 
-    /// A copy in which the records that `forget` has discarded no longer count as newer values of their keys. With this
-    /// copy, the checker allows compaction to remove a record only if the copy still contains a later record with the
-    /// same key.
+    /// A copy of this value that has no trace of the records that `forget` has discarded.
+    ///
+    /// Compaction may remove a record only if a later record has the same key. In the original value, a discarded
+    /// record still counts as such a later record. In the copy, it does not count.
     var withoutForgottenKeys: CommittedRecords {
         var result = CommittedRecords()
         result.append(records)

@@ -99,7 +99,8 @@ public final class InvariantChecker {
 
     public func report(_ rule: Invariant, _ cause: String) { violationLog.report(rule, cause) }
 
-    /// Checks only `rules` from now on. A run calls this method before a fault that loses committed changes.
+    /// Checks only the invariants in `rules` from now on. For example, a simulation calls this method before it injects
+    /// a fault that loses committed data, which would violate the other invariants.
     package func checkOnly(_ rules: Set<Invariant>) { violationLog.checkedRules = rules }
 
     /// Ends the replication checks of a mirrored topic, because a failover or a failback removes committed records.
@@ -203,7 +204,8 @@ public final class InvariantChecker {
         return track?.observations.values.contains { $0.cleanedUpTo > .zero } == true
     }
 
-    /// Returns the base offsets of the partition's batches on a node's disk, including batches removed from the log.
+    /// Returns the base offsets of the partition's batches on a node's disk. The result includes the batches that the
+    /// node has removed from the log and saved in a separate directory for an operator.
     package func storedOffsets(of topicPartition: TopicPartition, on node: BrokerID) -> Set<Offset>
     {
         let batches = disks.allLogs(of: node, topicPartition).flatMap {

@@ -195,7 +195,7 @@ final class NodeDiskRegistry {
         return log(on: disk, of: node, id, in: path, .durable)
     }
 
-    /// Returns the view of the journal in the log directory that contains a log.
+    /// Returns the view of the journal of the log directory in which `log` is stored.
     private func journal(on disk: SimulatedDisk, for log: LogKey) -> OnDiskJournalView {
         let directory = PathName.parent(of: log.path)
         let ignoresSyncs = nodesIgnoringFsync.contains(log.node)

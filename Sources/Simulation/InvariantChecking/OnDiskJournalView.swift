@@ -22,7 +22,7 @@ final class OnDiskJournalView {
 
     private let disk: SimulatedDisk
     private let directory: String
-    /// The journal's file and the version of its durable content at the last refresh.
+    /// The journal file that `refresh` last read, and the version that the file's durable content had at that time.
     private var source: (file: DiskFile, version: Int)?
     private var scanner: JournalScanner?
     /// The batches of each log, in ascending order.

@@ -53,8 +53,9 @@ final class PartitionCheckState {
     var removedAtEpoch: [BrokerID: PartitionEpoch] = [:]
     /// For each node, the end offset of the records that were committed while the node was in the ISR.
     var replicatedEnds: [BrokerID: Offset] = [:]
-    /// For each node, the highest high watermark that the node has reached as a follower, whether or not it was in the
-    /// ISR. A high watermark counts only once all records below it are durable on the node's disk.
+    /// For each node, the largest offset that the node's high watermark has reached while the node was a follower,
+    /// inside or outside the ISR. The value advances to a new high watermark only after all records below that offset
+    /// are durable on the node's disk.
     var followedEnds: [BrokerID: Offset] = [:]
     /// The log directory in which each node's replica was last observed.
     var lastDirectories: [BrokerID: String] = [:]

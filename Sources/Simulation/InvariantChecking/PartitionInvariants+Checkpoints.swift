@@ -117,7 +117,7 @@ extension PartitionInvariants {
         )
     }
 
-    /// Checks that a leader does not serve the records that an earlier leader has deleted on request.
+    /// Checks that a leader does not serve records that a DeleteRecords request has deleted.
     func checkDeletion(
         _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
         _ track: PartitionCheckState

@@ -22,8 +22,9 @@ extension PartitionInvariants {
             track.divergedReplicas[node] ?? Offset(.max))
         let start = max(after.logEndOffset, track.committed.start)
         guard start < intactEnd else { return }
-        // After an unclean election, the truncation offset can be in a compacted part of the log. The log then ends
-        // with its last remaining batch, which is below that offset if compaction has removed the batches in between.
+        // After an unclean election, a replica truncates its log at the first discarded offset (`intactEnd`). If
+        // compaction has removed the batches just below `intactEnd`, the truncated log ends before `intactEnd`. The
+        // replica has not lost any record in that case.
         if intactEnd == track.divergedReplicas[node], after.logEndOffset > after.logStartOffset,
             track.committed.records?.mayAllBeRemoved(in: start..<intactEnd) == true
         {

@@ -36,9 +36,9 @@ extension PartitionInvariants {
 
     /// Updates the offset below which a follower's records are known to be durable (`followedEnds`).
     ///
-    /// A follower syncs its log before each fetch. If its log has grown between the observations `before` and `after`,
-    /// the follower has fetched again, and has therefore synced. All records below the high watermark in `before` are
-    /// then durable on that follower.
+    /// `before` and `after` are two observations of the follower. If the follower's log has grown between them, the
+    /// follower has fetched again. A follower syncs its log before each fetch, so the follower has synced all records
+    /// below the high watermark in `before`.
     func recordFollowedEnd(
         from before: PartitionCheckState.ReplicaObservation,
         to after: PartitionCheckState.ReplicaObservation, on node: BrokerID,
@@ -56,8 +56,8 @@ extension PartitionInvariants {
     ) {
         guard !exempted.contains(leader) else { return }
         let inSyncEnd = track.replicatedEnds[leader] ?? .zero
-        // `followedEnds` has the offset that the new leader reached while it was a follower. Ignore that offset if a
-        // reassignment or the deletion of the topic may have removed the broker's log since then.
+        // The new leader must also have the records that it fetched while it was a follower (`followedEnds`). This does
+        // not apply if a reassignment or a topic deletion may have removed that broker's log in the meantime.
         let hasSameLog = !track.removedReplicas.contains(leader) && track.deletedAtEpoch == nil
         let replicatedEnd = max(inSyncEnd, hasSameLog ? track.followedEnds[leader] ?? .zero : .zero)
         // Compare the records only below `inSyncEnd`. Above that offset, the replica was outside the ISR, so compaction

@@ -13,7 +13,8 @@ final class PartitionInvariants {
     var retentionBytes: [Identifier: Int] = [:]
     /// The highest offset below which a client requested record deletion, by partition.
     var deletions: [TopicPartition: Offset] = [:]
-    /// For each mirrored topic, a function that returns the records of a compacted partition in the source cluster.
+    /// For each mirrored topic, a function that looks up a partition's committed records in the source cluster. The
+    /// function returns nil unless the partition is compacted.
     var sourceRecords: [Identifier: (TopicPartition) -> CommittedRecords?] = [:]
     /// Called when a node truncates a log. This is a good time to inject a power loss.
     var onTruncation: (BrokerID) -> Void = { _ in }
@@ -275,8 +276,8 @@ final class PartitionInvariants {
         _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
         _ track: PartitionCheckState
     ) {
-        // If the leader's disk was damaged, read the committed records from an intact follower if possible. A leader
-        // that has lost segments can advance the high watermark before it has fetched the lost records again.
+        // A leader with a damaged disk may lack committed records, because it can advance the high watermark before it
+        // has refetched its lost segments. In that case, read the records from an intact follower if possible.
         let intactFollower = status.inSyncReplicas.first {
             track.exempted.contains(incarnation.node) && !track.isExempt($0)
         }

@@ -19,9 +19,9 @@ package struct ObservedRemoval {
         self.decision = decision
     }
 
-    /// Checks the reason that the replica gives for this removal against the committed metadata and the committed
-    /// records. Only the checker has this cluster-wide view. Returns a description of the contradiction, or nil if the
-    /// removal is justified.
+    /// Checks that a replica was justified in removing these records. This method compares the replica's stated reason
+    /// with the cluster's committed metadata and committed records, which only the simulation's invariant checker knows
+    /// completely. Returns a description of the contradiction, or nil if the removal is justified.
     fileprivate func problem(on node: BrokerID, _ track: PartitionCheckState) -> String? {
         guard decision != .refuse else { return "the evidence does not cover these offsets" }
         if let leadership = reason.leadership, !track.leaderships.contains(leadership) {

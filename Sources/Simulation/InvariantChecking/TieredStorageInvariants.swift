@@ -33,9 +33,12 @@ package final class TieredStorageInvariants {
         /// True once any object of the segment has been deleted. A write after that deletion leaves an orphaned object,
         /// which no broker tracks.
         var wasDeleted = false
-        /// True if the segment's objects may remain in the bucket at the end of the run without a violation. There are
-        /// two such cases. The remote log metadata may have lost this segment. Or a broker's clock was ahead, so the
-        /// grace period before the removal of the objects may have a start time in the future.
+        /// True if the checker allows the segment's objects to remain in the bucket at the end of the run. The checker
+        /// allows this in two cases:
+        ///
+        /// - The remote log metadata may have lost the segment.
+        /// - A broker's clock was ahead when the segment was marked as deleted. The grace period before the removal of
+        ///   the objects may then start in the future.
         var mayLeak = false
 
         var isComplete: Bool { objects.count == RemoteObjectKind.allCases.count }

@@ -6,7 +6,7 @@ public import Metadata
 internal import Model
 
 extension Controller {
-    /// The topic configs with which neither retention nor compaction removes a record.
+    /// The topic config values that turn off both retention and compaction, so that a topic keeps all its records.
     private static let configsThatKeepAllRecords: [(name: String, value: String)] = [
         ("cleanup.policy", "delete"), ("retention.bytes", "-1"), ("retention.ms", "-1"),
     ]
@@ -234,7 +234,8 @@ extension Controller {
         } catch {
             throw ControllerError(.invalidConfig, error.description)
         }
-        // The configs of `DeletedTieredTopics` do not count toward the limit, because the controller adds them itself.
+        // The controller itself adds the configs that list the IDs of deleted tiered topics. These configs do not count
+        // toward the limit on the number of configs.
         let stored = image.config(of: resource).keys.count(where: DeletedTieredTopics.isConfig)
         guard wanted.count - stored <= Self.configsPerResourceMax else {
             throw ControllerError(

@@ -14,12 +14,11 @@ extension Controller {
     /// The gap between the highest mirrored producer ID and the next ID that this cluster assigns after a failover. The
     /// gap skips the IDs of the source cluster's producers whose records the mirror has not copied.
     static let failoverProducerIDMargin: Int64 = 1_000_000_000
-    /// The range of mirrored producer IDs that a failover can skip. To skip them, the controller raises this cluster's
-    /// next producer ID above the highest mirrored producer ID.
+    /// The mirrored producer IDs that the controller avoids reusing after a failover. If the highest mirrored producer
+    /// ID is in this range, the controller allocates only higher IDs from then on.
     ///
-    /// A client of the source cluster can choose a producer ID above this range. In that case the controller skips no
-    /// IDs. Otherwise its next ID could reach `ProducerID.firstSelfAssigned`, and the controller must never allocate
-    /// that ID or a higher ID.
+    /// A client of the source cluster can choose a producer ID above this range. The controller does not continue from
+    /// such a high ID, because it must never reach the reserved IDs that start at `ProducerID.firstSelfAssigned`.
     private static let skippedProducerIDs: Range<Int64> = 0..<1 << 61
     /// The highest leader epoch that a cluster mirror may request for a partition. The limit leaves enough epochs for
     /// later elections, so that the epoch cannot overflow.
@@ -65,8 +64,9 @@ extension Controller {
         if let acls = change.acls {
             try replaceAcls(ofMirror: name, with: acls, revoking: change.revokedAclIDs, in: &draft)
         }
-        // A recreated mirror must not reuse the revisions of the deleted mirror. Each revision takes at least one
-        // offset of the metadata log, so the log's next offset is higher than all earlier revisions.
+        // A mirror's revision is a number that increases with each change of the mirror. A recreated mirror must not
+        // reuse the revisions of the deleted mirror, so a new mirror starts at the metadata log's next offset. That
+        // offset is higher than all earlier revisions, because each change appends at least one record to the log.
         let next = revision.map { $0 + 1 } ?? image.position.lastOffset.rawValue + 1
         draft.setState(ClusterMirror.Key.revision, to: "\(next)", in: resource)
         guard draft.records.count <= recordsMax else { throw Self.tooManyPartitions }
@@ -124,10 +124,10 @@ extension Controller {
                 if Self.skippedProducerIDs.contains(state.maxProducerID) {
                     draft.reserveProducerIDs(upTo: state.maxProducerID)
                 } else if state.maxProducerID >= 0 {
-                    // Normally, the controller continues to assign producer IDs above the highest mirrored producer ID.
-                    // Here that ID is too close to the controller's upper limit. The controller may therefore later
-                    // assign an ID that a mirrored producer has used, so the partition leaders must reset their
-                    // producer state.
+                    // Normally, the controller skips all producer IDs up to the highest mirrored producer ID. In this
+                    // case, the controller skips no IDs, because the mirrored ID is too close to the highest ID that
+                    // the controller may assign. A new producer may therefore get an ID that a mirrored producer has
+                    // used. For that reason, the partition leaders must reset their producer state.
                     state.firstUnassignedProducerID = ProducerID.firstSelfAssigned.rawValue
                 }
             }

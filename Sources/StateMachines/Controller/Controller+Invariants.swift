@@ -6,7 +6,7 @@ internal import Model
 public struct ValidatedMetadataRecords: Sendable {
     public let records: [MetadataRecord]
     let changes: [MetadataChange]
-    /// The metadata image after the records have been applied.
+    /// The metadata image that results from applying `records`.
     public let image: MetadataImage
 }
 

@@ -14,8 +14,8 @@ extension Controller {
     /// While the controller delays the fencing of a broker, it checks at this interval whether the delay can end.
     static let jointFailureCheckInterval = Duration.milliseconds(20)
 
-    /// Returns the brokers that may have failed together with `broker`. The method looks at each ISR that contains
-    /// `broker`. If all other members of that ISR have missed their heartbeats, the result includes these members.
+    /// Returns the brokers that may have failed together with `broker`. These are the other members of each ISR that
+    /// contains `broker`. An ISR counts only if all of its other members have missed their heartbeats.
     func silentPeers(of broker: BrokerID, now: Instant) -> Set<BrokerID> {
         guard image.hasEligibleLeaderReplicas, let liveness = active?.liveness else { return [] }
         // Consider only Martlet brokers. An Apache Kafka broker sends heartbeats less often, so a missing heartbeat
@@ -62,9 +62,12 @@ extension Controller {
             draft.records, expired.isEmpty ? .fenced(broker) : .fencedTogether(failed))
     }
 
-    /// Rejects the registration of a restarted broker if all other members of one of its ISRs may have failed too. The
-    /// broker retries. The registration succeeds after another member has sent a heartbeat, or after the controller has
-    /// fenced all members together.
+    /// Rejects the registration of a restarted broker while the controller cannot tell whether other brokers have
+    /// failed at the same time. That is the case if the broker is in an ISR whose other members have all missed their
+    /// heartbeats.
+    ///
+    /// The broker retries the registration. The retry succeeds after another ISR member has sent a heartbeat, or after
+    /// the controller has fenced all members together.
     func checkNoJointFailure(with known: BrokerRegistration, now: Instant) throws(ControllerError) {
         guard !known.isFenced, !silentPeers(of: known.id, now: now).isEmpty else { return }
         throw ControllerError(

@@ -24,10 +24,10 @@ extension Controller {
         }
     }
 
-    /// Returns the ID for a new topic that is created from existing remote segments. The request specifies this ID.
+    /// Returns the topic ID that the request specifies for a new topic whose records already exist in tiered storage.
     /// Throws if the ID is invalid, or if the cluster has already used it.
     func attachedID(of topic: NewTopic, _ draft: MetadataDraft) throws(ControllerError) -> TopicID {
-        // Kafka reserves the IDs whose upper half is zero.
+        // Reject a topic ID whose upper 64 bits are zero, because Kafka reserves such IDs.
         guard let (id, epoch) = topic.attachment, id.uuid.high != 0, epoch > .zero,
             epoch <= Self.attachedEpochMax
         else {

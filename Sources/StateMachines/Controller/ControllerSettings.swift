@@ -46,9 +46,9 @@ public struct ControllerSettings: Sendable {
 
     /// The maximum duration of the leadership lease that a heartbeat response grants to a broker (`LeadershipLease`).
     public static let leaseMax = Duration.milliseconds(700)
-    /// Before the active controller grants a leadership lease in a heartbeat response, the voters must have confirmed
-    /// that this controller still leads the quorum. This value is the maximum age of that confirmation when the
-    /// broker's heartbeat arrives. If the confirmation is older, the controller first obtains a new confirmation.
+    /// The maximum age of the voters' confirmation that the active controller still leads the quorum. The controller
+    /// needs such a confirmation before it grants a leadership lease to a broker in a heartbeat response. If the
+    /// confirmation is too old when the heartbeat arrives, the controller first obtains a new confirmation.
     public static let confirmationAgeMax = Duration.milliseconds(500)
     /// The default time that a broker has to reconnect after losing its heartbeat connection. A broker's leadership
     /// lease must expire before this period or `activationGrace` ends.

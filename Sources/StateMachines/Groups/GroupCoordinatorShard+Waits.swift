@@ -8,8 +8,8 @@ public struct CoordinatorWait: Hashable, Sendable {
 
     public let group: Identifier
     public let kind: Kind
-    /// The generation or the epoch of the group's latest assignment. The value shows whether the group is still waiting
-    /// in the same rebalance or is waiting in a later rebalance.
+    /// The generation of a classic group, or the epoch of the latest assignment for any other group. A caller can
+    /// compare this number with an earlier value to tell whether the group is still in the same rebalance.
     public let epoch: Int32
 }
 

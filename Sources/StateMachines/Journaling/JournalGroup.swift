@@ -74,10 +74,11 @@ public enum JournalGroup {
         return (1...sizeMax - headerSize).contains(count) ? count : nil
     }
 
-    /// Decodes the entries of a journal group. Returns nil if the group is torn or corrupt, or if an earlier broker
-    /// process wrote the group with another salt.
+    /// Decodes a group of journal entries that were written together. Returns nil if the group is torn or corrupt, or
+    /// if it is left over from an earlier broker process.
     ///
     /// - Parameter group: The bytes of the group without the checksums of its sectors.
+    /// - Parameter salt: The initial value of the group's checksum. Each broker process uses a different value.
     static func entries(of group: SharedBytes, salt: UInt32) -> [JournalEntry]? {
         guard group.count >= headerSize else { return nil }
         let end = headerSize + Int(group.integer(at: 12) as UInt32)

@@ -79,8 +79,8 @@ public struct JournalHeader: Hashable, Sendable {
     /// sectors and synced. In that part, any invalid sector means that the journal is damaged.
     func isInitialized(at position: Int) -> Bool { position % capacity < initializedBytes }
 
-    /// Returns the byte ranges of the file that hold `count` bytes from `position` on. The second range is empty unless
-    /// the bytes wrap around the end of the ring.
+    /// Converts `count` bytes at the journal position `position` to byte ranges in the journal file. The file is a ring
+    /// buffer, so the bytes may wrap around its end. If they do not wrap around, the second range is empty.
     public func fileRanges(at position: Int, count: Int) -> (first: Range<Int>, wrapped: Range<Int>)
     {
         precondition(count <= capacity, "a range must fit in the ring")

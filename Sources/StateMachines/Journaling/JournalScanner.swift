@@ -80,8 +80,9 @@ public struct JournalScanner: Sendable {
             let sector = sectors[
                 (start..<start + JournalSector.size).clamped(to: 0..<sectors.count)]
             guard !JournalSector.isValid(sector) else { return false }
-            // A power loss during an extension of the file can leave zeroed or missing sectors. Such sectors therefore
-            // count as damage only in the part of the file that was already initialized and synced.
+            // A power loss can leave zeroed or missing sectors while the file is being extended. A zeroed or missing
+            // sector therefore counts as damage only in the part of the file that was already initialized and synced.
+            // Any other invalid sector always counts as damage.
             return header.isInitialized(at: end + start)
                 || sector.count == JournalSector.size && sector.array.contains { $0 != 0 }
         }

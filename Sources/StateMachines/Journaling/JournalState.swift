@@ -25,8 +25,8 @@ public struct JournalState: Sendable {
     /// two such header writes, unless at least half of the ring buffer is in use. The value is also the retry delay
     /// after such a header write has failed on a full disk.
     static let releaseInterval = Duration.seconds(1)
-    /// A sync that takes at least this long counts as slow. A slow sync indicates that the disk limits the number of
-    /// writes per second.
+    /// A sync that takes at least this long counts as slow. A slow sync is taken as a sign that the disk has reached
+    /// its limit of write operations per second (IOPS).
     static let slowSync = Duration.milliseconds(10)
     /// The minimum interval between two syncs of the journal after a slow sync has occurred. The minimum applies for
     /// `spacingDuration` after the slow sync (docs/design/storage.md).
@@ -43,8 +43,8 @@ public struct JournalState: Sendable {
         public var growth: Range<Int> = 0..<0
         /// The journal position at which the group of entries is written.
         public var position: Int
-        /// The encoded journal entries that this write stores together as one group. The list has one element for each
-        /// call of `submit`. If the list is empty, the write stores no entries.
+        /// The encoded journal entries to write. Each element holds the entries that were passed to one call of
+        /// `JournalState.submit`. The list is empty if this write stores no entries.
         public var commits: [SharedBytes] = []
     }
 
@@ -69,21 +69,22 @@ public struct JournalState: Sendable {
         let end: Int
         /// The number of bytes by which the write extends the file.
         let growth: Int
-        /// The position of the oldest entries that the journal still keeps after this write. `JournalHeader.firstLive`
-        /// then has this value.
+        /// The journal position at which a replay must start once this write has completed. When the write completes,
+        /// `header.firstLive` is set to this value.
         let firstLive: Int
     }
 
-    /// The journal's header as it is stored on disk, with one exception: after the file was extended,
-    /// `initializedBytes` is larger than the stored value until the next write has been synced.
+    /// The journal's header. The value equals the header on disk, except just after the journal file was extended.
+    /// `initializedBytes` then already includes the extension, whereas the header on disk includes it only after the
+    /// next write has been synced.
     public private(set) var header: JournalHeader
     /// The maximum number of bytes that one call of `submit` accepts. The value is also the maximum size of the entries
     /// that the journal writes together with one sync (a group).
     public let commitBytesMax: Int
     /// The maximum total size in bytes of the entries that were submitted to the journal and are waiting to be written.
     private let waitingBytesMax: Int
-    /// True if the previous write has extended the journal file, so that the next write must also store the updated
-    /// header.
+    /// True if the next write must also store the journal's header. The header on disk is outdated after a write has
+    /// extended the journal file, because the header contains the initialized size of the file.
     private var isHeaderDue = false
     /// The journal position after the newest group of entries that has been synced.
     private var syncedEnd: Int
@@ -100,7 +101,8 @@ public struct JournalState: Sendable {
     /// The earliest times at which the journal may next free space in its ring buffer. `relaxed` applies while less
     /// than half of the ring buffer is in use, and `urgent` applies otherwise.
     private var earliestRelease = (relaxed: Instant.zero, urgent: Instant.zero)
-    /// The times of the `wake` effects that are pending.
+    /// The times at which this state machine has asked its caller to call `wake`. The list contains only the calls that
+    /// are still pending.
     private var wakeTimes: [Instant] = []
     private var isDraining = false
     public private(set) var isClosed = false
@@ -177,22 +179,24 @@ public struct JournalState: Sendable {
         return advance(now, after: effects)
     }
 
-    /// Makes the journal keep all entries that it writes from now on. The journal does not overwrite these entries
-    /// until `releaseGroups` permits that. Returns the journal position at which the kept entries start.
+    /// Protects all entries that the journal writes from now on against being overwritten. The protection lasts until
+    /// `releaseGroups` releases the entries. Returns the journal position at which the protected entries start.
     public mutating func retainGroups() -> Int {
         retainedPosition = retainedPosition ?? syncedEnd
         return syncedEnd
     }
 
-    /// Permits the journal to reuse the space of the entries below `position`. The position must be a value that
-    /// `retainGroups` has returned. If `position` is nil, the space of all entries may be reused.
+    /// Allows the journal to overwrite the entries that it has kept because of `retainGroups`.
+    ///
+    /// - Parameter position: A journal position from an earlier call of `retainGroups`. The journal may overwrite only
+    ///   the entries below this position. Pass nil to release all entries.
     public mutating func releaseGroups(below position: Int?, now: Instant) -> [Effect] {
         retainedPosition = position
         return advance(now)
     }
 
-    /// Starts to empty the journal. The journal rejects further entries, and frees the space of each group of entries
-    /// as soon as no log needs that group. Exactly one `drained` effect reports the end of this process.
+    /// Starts to empty the journal. The journal rejects new entries, and frees the space of the existing entries as
+    /// soon as no log needs them. Exactly one `drained` effect reports the end of this process.
     public mutating func drain(now: Instant) -> [Effect] {
         guard !isClosed else { return [.drained(isEmpty: false)] }
         (isDraining, earliestRelease.urgent) = (true, .zero)
@@ -262,8 +266,8 @@ public struct JournalState: Sendable {
         effects.append(.write(write))
     }
 
-    /// Removes the oldest submitted buffers of entries from `waiting`, as many as fit into one journal group, and
-    /// returns these buffers.
+    /// Removes and returns the oldest buffers in `waiting`, as many as fit into one journal write. Each buffer contains
+    /// the journal entries of one `submit` call.
     private mutating func takeGroup() -> [SharedBytes] {
         var (count, bytes) = (0, 0)
         while count < waiting.count, bytes + waiting[count].count <= commitBytesMax {
@@ -276,8 +280,11 @@ public struct JournalState: Sendable {
         return Array(waiting[..<count])
     }
 
-    /// Returns true if the next write must update the header to free the journal space that no log needs any longer. If
-    /// that update has to wait for its minimum interval, this method adds a `wake` effect to `effects`.
+    /// Returns true if the next write must update the journal's header in order to free the space of entries that no
+    /// log needs any longer.
+    ///
+    /// The journal limits how often it frees space. If space could be freed but it is too early, this method returns
+    /// false and schedules a timer (a `wake` effect).
     private mutating func isReleaseDue(_ now: Instant, _ effects: inout [Effect]) -> Bool {
         guard retainedPosition ?? syncedEnd > header.firstLive else { return false }
         let isUrgent = isDraining || usedBytes >= header.capacity / 2

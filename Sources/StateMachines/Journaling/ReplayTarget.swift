@@ -13,9 +13,8 @@ public struct ReplayTarget: Hashable, Sendable {
         /// already synced. Replay writes the remaining bytes even if the segment file seems to contain them, because
         /// after a failed sync these bytes may exist only in the page cache.
         case write(syncedBytes: Int)
-        /// Do not write the journal entry to the log, because the log's files have been replaced by an older copy.
-        /// Recovery detects this case when the entry was written after a truncation that the log's manifest file does
-        /// not record.
+        /// Do not write the journal entry to the log. The entry was written after a truncation that the log's manifest
+        /// file does not record. This mismatch shows that someone has replaced the log's files with an older copy.
         case setAside
     }
 
@@ -33,10 +32,11 @@ public struct ReplayTarget: Hashable, Sendable {
         self.syncedPosition = syncedPosition
     }
 
-    /// Returns the action that journal replay takes for an entry of this log.
+    /// Returns the action that journal replay takes for a journal entry of this log.
     ///
-    /// Each entry can be judged without the other entries. Between two truncations a log only grows, so the entry's
-    /// position shows whether its bytes were already synced.
+    /// The action does not depend on other entries. If the entry and the log have the same `generation`, the log has
+    /// only grown since the entry was written. The entry's byte position in its segment then shows whether the log has
+    /// already synced the entry's bytes.
     public func action(for entry: JournalEntry) -> Action {
         if entry.source.generation < generation { return .ignore }
         if entry.source.generation > generation { return .setAside }

@@ -1,14 +1,14 @@
 public import Model
 
 /// The queue that determines in which order and how quickly one log directory flushes its logs in the background
-/// (decision 0509).
+/// (decision 0509). Each *entry* of the queue stands for one flush of one log.
 ///
-/// An *entry* of the queue stands for one flush of one log. The journal must keep its data from `retainedPosition` on,
-/// because the logs in this queue may not have synced that data in their segments yet.
+/// Until a log is flushed, its latest records may be durable only in the directory's journal. The journal must
+/// therefore keep all data from the journal position `retainedPosition` on.
 ///
-/// A disk with a limit on writes per second serves a burst at full speed, and then stalls all writes, including the
-/// journal's writes. The queue therefore flushes only a few logs at a time (a *batch* of flushes), pauses between the
-/// batches, and has at most one batch in flight.
+/// Some disks limit the writes per second. After a burst of writes, such a disk stalls all writes, including the
+/// journal's writes. To avoid bursts, the queue flushes only a few logs at a time (a *batch* of flushes), pauses
+/// between the batches, and has at most one batch in flight.
 public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// The reason why a log must be flushed. A log can be queued for several reasons, and one flush satisfies all of
     /// them.
@@ -46,7 +46,7 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     public enum Step: Hashable, Sendable {
         /// Flush the logs with these IDs, and then call `flushSucceeded` or `flushFailed` for each ID.
         case flush([ID])
-        /// Call `nextStep` again at this time, or earlier if the load changes.
+        /// Call `nextStep` again at this time, or earlier if the load on the log directory (`Load`) changes.
         case wait(until: Instant)
         /// Call `nextStep` again when another flush is queued or a running flush ends.
         case idle
@@ -64,7 +64,8 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// `Load.pressure` is at most `lowPressure`, and a shorter pause at a higher pressure.
     static var pauseMax: Duration { .milliseconds(80) }
     static var lowPressure: Double { 0.5 }
-    /// The value of `Load.pressure` at or above which the queue no longer pauses between flushes.
+    /// The queue stops pausing between flushes when `Load.pressure` reaches this value. The pressure is the fill level
+    /// of the journal or of the memory for unwritten batches, whichever is fuller.
     static var highPressure: Double { 0.875 }
     static var batchSizes: (paced: Int, unpaced: Int, scarce: Int) { (4, 16, 500) }
 
@@ -75,13 +76,16 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     }
 
     private var stages: [ID: Stage] = [:]
-    /// The IDs of the flushes that wait to start, in one queue for each `Reason`, oldest first. A flush may start or
-    /// complete without being removed from its queue, so the code that reads a queue skips such flushes.
+    /// The queues of flushes that wait to start. There is one queue for each `Reason`, with the oldest flush first. A
+    /// queue can still contain flushes that have already started or completed, so readers of the queue skip these
+    /// flushes.
     private var lines = [ArraySlice<(id: ID, since: Instant)>](
         repeating: [], count: Reason.allCases.count)
-    /// For each queued flush, the journal position from which the journal must keep its entries until that flush has
-    /// succeeded. The positions ascend. The first element always belongs to an unfinished flush, but later elements can
-    /// belong to completed flushes.
+    /// The journal position that each queued flush needs, in ascending order. The journal must keep its entries from
+    /// that position on until the flush has succeeded.
+    ///
+    /// The first element always belongs to an unfinished flush. Later elements can belong to flushes that have already
+    /// completed.
     private var positions: ArraySlice<(id: ID, position: Int)> = []
     private var batchRemainder = 0
     private var lastBatchEnd: Instant?

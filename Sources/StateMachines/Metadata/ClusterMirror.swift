@@ -34,7 +34,8 @@ public struct ClusterMirror: Sendable {
     /// The topics in the order of their names, including the topics that have failed over.
     public let topics: [MirroredTopic]
 
-    /// Returns the latest time at which a mirrored topic is known to have had all records of its source topic.
+    /// Returns the time up to which the mirrored topic with this `state` is known to be a complete copy of its source
+    /// topic.
     public func cutTime(of state: MirroredTopicState) -> Timestamp {
         state.isInCut ? cutTime ?? .none : Timestamp(state.cutTimeMs)
     }
@@ -95,7 +96,7 @@ extension MetadataRecord {
 }
 
 extension MetadataImage {
-    /// The resources that store the state of cluster mirrors and mirrored topics.
+    /// The config resources whose configs store the state of cluster mirrors and mirrored topics.
     public var clusterMirrorResources: [ConfigResource] {
         var resources: [ConfigResource] = []
         for (resource, _) in configs.entries(from: ConfigResource(.clusterMirror, "")) {

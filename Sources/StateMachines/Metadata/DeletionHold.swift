@@ -27,8 +27,8 @@ public struct DeletionHold: Hashable, Sendable {
         self.brokers = brokers
     }
 
-    /// Parses the value of the config `configName`. An entry that is not a broker ID counts as `*`, so a malformed
-    /// value suspends deletions on all nodes.
+    /// Parses the value of the config `configName`, which is a list of broker IDs. The entry `*` suspends deletions on
+    /// all nodes. A malformed entry has the same effect as `*`.
     public init(configValue: String?) {
         let entries = (configValue ?? "").split { $0 == "," || $0 == " " }
         let ids = entries.compactMap { Int32($0) }.map { BrokerID($0) }
@@ -41,8 +41,8 @@ public struct DeletionHold: Hashable, Sendable {
         return entries.isEmpty ? nil : entries.joined(separator: ",")
     }
 
-    /// Returns true if deletions are suspended on `node`. The node must then keep its records even if the metadata
-    /// requires their deletion.
+    /// Returns true if `node` must not delete any records, because its metadata may be outdated after a recovery of the
+    /// metadata quorum. The node then keeps its records even if the metadata requires their deletion.
     public func covers(_ node: BrokerID) -> Bool { coversAllNodes || brokers.contains(node) }
 
     /// Returns the `DeletionHold` that remains after an operator has confirmed the recovery of the metadata quorum. The

@@ -35,13 +35,13 @@ extension Raft {
         return otherVoters.map(\.key).filter { !isCurrent(leader.confirmations[$0]) }
     }
 
-    /// Restarts a follower's fetch timeout after the follower has accepted BeginQuorumEpoch. The active controller
-    /// relies on this restart: when it grants leadership leases to brokers, it assumes that no election starts before
-    /// the fetch timeout expires.
+    /// Restarts a follower's fetch timeout after the follower has accepted BeginQuorumEpoch, so that the follower
+    /// starts no election during that timeout. The active controller relies on this delay when it grants leases to
+    /// brokers. A lease lets a broker act as a partition leader for a limited time.
     ///
-    /// A follower that has lost its connection to the leader uses a shorter timeout, which this method does not
-    /// restart. Such a follower can win an election while the brokers' leases are still valid. If it wins, it waits
-    /// until these leases have expired (docs/design/replication.md).
+    /// The method does nothing if the follower has lost its connection to the quorum leader. Such a follower uses a
+    /// shorter timeout, so it can win an election while the leases are still valid. It then waits until the leases have
+    /// expired (docs/design/replication.md).
     mutating func postponeElection(now: Instant) {
         guard case .follower(let state) = role, !state.suspectsLeaderFailure,
             !state.isLeaderRejected

@@ -10,8 +10,8 @@ public struct BucketOwner: Hashable, Sendable {
     /// cluster that owns the prefix may do so.
     public enum Denial: Hashable, Sendable {
         case otherCluster
-        /// The broker has the same cluster ID as the cluster that owns the key prefix, but the bucket does not list the
-        /// broker's address among the addresses of that cluster's brokers.
+        /// The broker has the right cluster ID, but an unknown address. The bucket stores the broker addresses of the
+        /// cluster that owns the remote segments, and this broker's address is not among them.
         case otherAddresses
         /// The broker's cluster metadata lacks the ownership token that is stored in the bucket. The broker therefore
         /// runs on an outdated copy of the owning cluster's metadata.
@@ -50,27 +50,27 @@ public struct BucketOwner: Hashable, Sendable {
     private static let tokensMin = 16
 
     public let clusterID: String
-    /// A random value that the owning cluster stores both in the bucket and in its cluster metadata, and renews
-    /// regularly. A broker may change the bucket only if its cluster metadata contains this value. Nil until the first
-    /// value has been stored.
+    /// A random token that proves which cluster owns the bucket, or nil if no token has been stored yet. The owning
+    /// cluster stores the token both in the bucket and in its cluster metadata, and replaces the token regularly. A
+    /// broker may change the bucket only if the broker's cluster metadata contains this token.
     public var token: String?
     /// The inter-broker addresses of the brokers of the cluster that owns the key prefix. If the list is empty, the
     /// ownership check accepts a broker at any address.
     public var addresses: [String] = []
-    /// The offset of the metadata log at the time when the ownership token was issued.
+    /// The offset that the owning cluster's metadata log had reached when the cluster generated the current value of
+    /// `token`.
     public var metadataOffset = Offset.none
     /// The time at which the ownership token was issued.
     public var renewalTime = Timestamp(0)
     /// The random ID of a pending request to take over the key prefix (`OwnershipClaim`), or nil. A running broker of
     /// the owning cluster rejects the request by removing the ID.
     public var claim: String?
-    /// The incarnation IDs of the registered brokers of the cluster that owns the key prefix. A broker process with one
-    /// of these IDs is known to be an original broker, and not a process that was started on a copy of a broker's
-    /// disks.
+    /// The incarnation IDs of the registered brokers of the cluster that owns the key prefix. If a broker process has
+    /// one of these IDs, the process belongs to that cluster and was not started from a copy of a broker's disks.
     private var incarnations: [String] = []
-    /// The machine and the directory in which each broker last ran (`BrokerIdentity.location`), for the cluster that
-    /// owns the bucket's key prefix. A process at one of these locations is known to run on the broker's original
-    /// disks, and not on a copy of these disks.
+    /// For each broker of the owning cluster, the machine and the directory in which the broker last ran
+    /// (`BrokerIdentity.location`). A process at one of these locations is known to run on the broker's original disks,
+    /// and not on a copy of these disks.
     private var locations: [BrokerID: String] = [:]
 
     public init(clusterID: String) { self.clusterID = clusterID }
@@ -134,18 +134,21 @@ public struct BucketOwner: Hashable, Sendable {
             || age <= .zero - Self.renewalInterval
     }
 
-    /// Returns true if a broker is known to be part of the cluster that owns the key prefix, and not of a cluster that
-    /// runs on copies of the owner's disks. Such a broker is called *confirmed*, and only a confirmed broker deletes
-    /// remote segments.
+    /// Returns true if the broker is *confirmed*: it is known to belong to the cluster that owns the remote segments,
+    /// and not to a clone that runs on copies of that cluster's disks. Only a confirmed broker deletes remote segments.
     ///
-    /// A broker is confirmed if the bucket's owner object lists the broker's location or incarnation ID. After a
-    /// takeover, the owner object lists no locations, and every broker that has the new ownership token is confirmed.
+    /// An object in the bucket lists the owning cluster's brokers. A broker is confirmed if that list has the broker's
+    /// incarnation ID, or its machine and directory.
+    ///
+    /// The list is empty after another cluster has taken over the ownership. Every broker that has the new owner's
+    /// token is then confirmed.
     public func confirms(_ broker: BrokerIdentity) -> Bool {
         locations.isEmpty || lists(broker)
     }
 
-    /// Returns true if the object that names the bucket's owner lists the broker's location (machine and directory) or
-    /// incarnation ID. Such a broker passes the ownership check even if `addresses` lacks the broker's network address.
+    /// Returns true if this ownership information contains the broker's location (machine and directory) or its
+    /// incarnation ID. Such a broker counts as part of the cluster that owns the bucket, even if its network address is
+    /// missing from `addresses`.
     public func lists(_ broker: BrokerIdentity) -> Bool {
         locations.values.contains(broker.location) || incarnations.contains(broker.incarnation)
     }
@@ -158,12 +161,13 @@ public struct BucketOwner: Hashable, Sendable {
         return next
     }
 
-    /// Updates this record of the bucket's owner on behalf of `broker`, which is known to belong to the owning cluster.
-    /// Also rejects any pending request to take over the cluster's key prefix in the bucket.
+    /// Updates the bucket's ownership information with the owning cluster's current brokers. If another cluster has
+    /// asked to take over the key prefix in the bucket, this method rejects that request.
     ///
     /// - Parameters:
     ///   - registered: The incarnation ID of each registered broker. These IDs replace the stored IDs.
-    ///   - location: The machine and directory in which `broker` runs. The record stores this location.
+    ///   - broker: The broker that makes the update. It must be known to belong to the owning cluster.
+    ///   - location: The machine and directory in which `broker` runs.
     public mutating func confirm(
         _ registered: [BrokerID: String], by broker: BrokerID, at location: String
     ) {
@@ -173,8 +177,10 @@ public struct BucketOwner: Hashable, Sendable {
         locations[broker] = location
     }
 
-    /// Returns the oldest ownership tokens in `tokens`, which can be removed because the list has grown too long. The
+    /// Returns the oldest elements of `tokens` if that list has grown too long, so that the caller can remove them. The
     /// result never contains the current token.
+    ///
+    /// - Parameter tokens: The random values with which the cluster proves that it owns the bucket, oldest first.
     public func obsoleteTokens(among tokens: [String]) -> [String] {
         guard tokens.count >= 2 * Self.tokensMin else { return [] }
         return tokens.dropLast(Self.tokensMin).filter { $0 != token }

@@ -11,7 +11,8 @@ public import Model
 /// one interval of its tiered storage task. If the claim remains, no other cluster is using the prefix.
 public struct OwnershipClaim: Sendable {
     public enum Step: Hashable, Sendable {
-        /// Write a new takeover request to the object that names the bucket's owner.
+        /// Request to take over the key prefix in the bucket. The broker stores the new request in the bucket, in the
+        /// object that identifies the current owner.
         case write
         case wait
         /// Make this cluster the owner of the key prefix in the bucket. The previous owner has had time to reject the
@@ -24,8 +25,8 @@ public struct OwnershipClaim: Sendable {
     /// that an outage of the object store, during which the owner cannot reject the request, does not count.
     private static let readsMin = 10
     /// The minimum time that a broker waits before it takes over another cluster's key prefix in the bucket. During
-    /// this time, the owning cluster can reject the takeover request. The broker must also have read the request
-    /// `readsMin` times, so this minimum time matters only if those reads occur at short intervals.
+    /// this time, the owning cluster can reject the takeover request. The wait ends only when this time has elapsed and
+    /// the broker has also read the request `readsMin` times.
     private static let ageMin = Duration.seconds(15)
 
     private var pending: (id: String, since: Instant, reads: Int)?

@@ -124,9 +124,11 @@ extension RemoteLog {
         }
     }
 
-    /// Returns true if the remote segment is damaged, and intact remote segments contain all its records at and above
-    /// `start`. The leader deletes such a segment, so that a later rebuild of the remote log metadata from the bucket
-    /// cannot prefer the damaged segment.
+    /// Returns true if the remote segment is damaged and no longer needed, because intact remote segments contain all
+    /// its records at and above `start`.
+    ///
+    /// The leader deletes such a segment. Otherwise, if the remote log metadata were later rebuilt from the bucket, the
+    /// damaged segment could be chosen instead of the intact segments.
     private func isReplaced(_ segment: RemoteSegmentMetadata, from start: Offset) -> Bool {
         // Keep a segment whose records differ from the leader's log. Another cluster may have written these records,
         // and the segment may be their only copy.

@@ -45,18 +45,18 @@ public struct RemoteLog: Sendable {
         return nil
     }
 
-    /// Finds a remote segment of this log that contains `offset`, and returns the range that can be read from that
-    /// segment, starting at `offset`. Returns nil if there is no such segment. Among several segments, this method
-    /// chooses the range with the highest end offset.
+    /// Finds a remote segment that contains `offset`, and returns the segment's readable offset range from `offset` on.
+    /// If several segments contain `offset`, this method chooses the range with the highest end offset. Returns nil if
+    /// there is no usable segment.
     ///
     /// Two kinds of segments are used only as a last resort:
     ///
     /// - Damaged segments.
-    /// - Segments whose deletion a leader has announced because tiered storage was disabled. A newer upload of the same
-    ///   offsets is preferred, because compaction may have changed the records in the meantime.
+    /// - Segments that are to be deleted because tiered storage was disabled. A newer upload of the same offsets is
+    ///   preferred, because compaction may have changed the records in the meantime.
     ///
-    /// If the local log also contains `offset`, such a last-resort segment must additionally satisfy
-    /// `countsAsUploaded`.
+    /// If the local log also contains `offset`, this method never uses a damaged segment. It then uses a segment of the
+    /// second kind only if `countsAsUploaded` returns true for that segment.
     public func part(at offset: Offset) -> Part? {
         preferredPart(at: offset)
             ?? longestPart(at: offset) {

@@ -31,9 +31,9 @@ public struct RemoteLogEvent: Sendable {
         /// segment, so Apache Kafka ignores the event.
         public static let none = updated(id: .zero, state: .deleteFinished, customMetadata: nil)
 
-        /// The event with which a leader announces that it may delete all remote segments of the partition, because
-        /// tiered storage is disabled (docs/design/tiered-storage.md). The event uses a segment ID that no real segment
-        /// has, so Apache Kafka ignores the event.
+        /// The event that a leader writes when tiered storage is disabled for its partition. The event announces that
+        /// the leader may delete all remote segments of the partition (docs/design/tiered-storage.md). Apache Kafka
+        /// ignores the event, because no real segment has its segment ID.
         public static let withdrawal = updated(
             id: withdrawalID, state: .deleteFinished, customMetadata: nil)
         static let withdrawalID = UUID(high: .max, low: .max)

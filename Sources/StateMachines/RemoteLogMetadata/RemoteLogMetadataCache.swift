@@ -68,8 +68,8 @@ public struct RemoteSegmentList: Sendable {
     /// Returns true if a leader has found that `segment` and the leader's log have different records at the same
     /// offsets.
     ///
-    /// A lagging replica can discard its local log and restart at the end offset of a remote segment. The replica never
-    /// chooses a segment for which this method returns true.
+    /// This matters when a lagging replica discards its local log and starts a new log at the end offset of a remote
+    /// segment. The replica never uses a segment with different records for that purpose.
     public func hasOtherRecords(_ segment: RemoteSegmentMetadata) -> Bool {
         conditions[segment.id] == .otherRecords
     }
@@ -94,8 +94,9 @@ public struct RemoteSegmentList: Sendable {
         markTimes[segment.id].map { now - $0 < delay } ?? false
     }
 
-    /// Returns true if `segment` is *withdrawn*: tiered storage was disabled, and a leader has announced that it may
-    /// delete the segment. A withdrawn segment stays readable (docs/design/tiered-storage.md).
+    /// Returns true if `segment` is *withdrawn*. When tiered storage is disabled for a topic, the partition's leader
+    /// announces that it may delete the remote segments, and these segments are then called withdrawn. A withdrawn
+    /// segment stays readable (docs/design/tiered-storage.md).
     public func isWithdrawn(_ segment: RemoteSegmentMetadata) -> Bool {
         withdrawnIDs.contains(segment.id)
     }
@@ -103,13 +104,13 @@ public struct RemoteSegmentList: Sendable {
     /// Returns true if the records of `segment` count as safely stored in remote storage. The result is false for a
     /// damaged segment.
     ///
-    /// When tiered storage is disabled, the leader announces that it will delete the remote segments. These segments
-    /// are then called *withdrawn*, and normally do not count as uploaded. If tiered storage is enabled again, the
-    /// leader uploads all its local records again.
+    /// The result is normally also false for a *withdrawn* segment. A segment is withdrawn when tiered storage is
+    /// disabled and the leader announces that it will delete the segment.
     ///
-    /// A withdrawn segment does count as uploaded if it starts before the first new upload, and the new uploads have
-    /// reached its end. The first records of such a segment exist nowhere else, because the leader deleted its local
-    /// copies before the announcement was committed.
+    /// There is one exception. If tiered storage is enabled again, the leader uploads all its local records again. A
+    /// withdrawn segment that starts before these new uploads has the only copy of its first records, because the
+    /// leader has already deleted them locally. Such a segment counts as uploaded once the new uploads have reached its
+    /// end.
     func countsAsUploaded(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !isDamaged(segment) else { return false }
         guard isWithdrawn(segment) else { return true }
@@ -188,11 +189,11 @@ public struct RemoteSegmentList: Sendable {
         isDamaged(segment) && finishedSegments(containing: segment.endOffset).count > 1
     }
 
-    /// Stores the condition of a remote segment, such as corrupt or intact. `bytes` encodes the segment ID and the
-    /// condition. Returns false if `bytes` is invalid.
+    /// Decodes a remote segment's ID and health status (`SegmentCondition`) from `bytes`, and stores the status.
+    /// Returns false if `bytes` cannot be decoded, or if the status is invalid for the segment.
     ///
-    /// The condition `foreign` (uploaded by another cluster) is valid only for a segment that is not in `segments`.
-    /// Every other condition is valid only for a segment in `segments`.
+    /// The status `foreign` (uploaded by another cluster) is valid only for a segment that is not in `segments`. Every
+    /// other status, such as corrupt or intact, is valid only for a segment in `segments`.
     fileprivate mutating func recordCondition(encodedIn bytes: SharedBytes) -> Bool {
         guard let (id, condition) = SegmentCondition.decode(bytes),
             (index(of: id) == nil) == (condition == .foreign)

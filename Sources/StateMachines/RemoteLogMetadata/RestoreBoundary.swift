@@ -50,13 +50,14 @@ public struct RestoreBoundary: Hashable, Sendable {
         segment.lastEpoch < firstEpoch
     }
 
-    /// Returns true if the restored cluster must not add `segment` to its remote log metadata. That is the case if the
-    /// source cluster has uploaded the segment, and the segment has records after the restore point or overlaps the
-    /// replica's local log.
+    /// Returns true if the restored cluster must not add `segment` to its remote log metadata. A segment that the
+    /// source cluster has uploaded is excluded in two cases:
     ///
-    /// - Parameter localStart: The start of the replica's local log, or nil if the replica has lost its log. If an
-    ///   overlapping segment were added, the replica would delete its local copy of the records, and would rely on an
-    ///   object that the source cluster can delete.
+    /// - The segment has records after the restore point.
+    /// - The segment overlaps the replica's local log. If the segment were added, the replica would delete its local
+    ///   copy of the records, and would rely on an object that the source cluster can delete.
+    ///
+    /// - Parameter localStart: The start of the replica's local log, or nil if the replica has lost its log.
     public func excludes(
         _ segment: RemoteSegmentMetadata, of partition: Int32, localStart: Offset? = nil
     ) -> Bool {

@@ -5,11 +5,13 @@ public import Model
 /// `RemoteLogMetadataTopic`, so that it survives restarts and elections (docs/design/tiered-storage.md). The raw values
 /// are stored in these records.
 public enum SegmentCondition: Int8, Sendable {
-    /// A verification has succeeded. This condition cancels an earlier finding of damage.
+    /// A check has found the segment's objects intact. This condition replaces an earlier report that the objects are
+    /// damaged.
     case intact
     case missingObject
     case corruptObject
-    /// Another cluster has uploaded the segment, at offsets and leader epochs that this cluster uses for other records.
+    /// Another cluster has uploaded the segment. This cluster has different records at the same offsets and leader
+    /// epochs.
     case foreign
     /// The segment is in the remote log metadata and its objects are intact, but a leader's log has different records
     /// at the same offsets and leader epochs (docs/design/tiered-storage.md).
@@ -30,8 +32,8 @@ public enum SegmentCondition: Int8, Sendable {
         return .updated(id: Self.eventID, state: .deleteFinished, customMetadata: writer.finish())
     }
 
-    /// Decodes a segment's ID and condition from the custom metadata of a remote log metadata event that `change(of:)`
-    /// has created. Returns nil if the bytes are invalid.
+    /// Decodes a segment's ID and condition, or returns nil if the bytes are invalid. `change(of:)` encodes these two
+    /// values as the custom metadata of a remote log metadata event.
     static func decode(_ bytes: SharedBytes) -> (segment: UUID, condition: SegmentCondition)? {
         guard bytes.count == encodedSize,
             let condition = SegmentCondition(rawValue: bytes.integer(at: 16, as: Int8.self))

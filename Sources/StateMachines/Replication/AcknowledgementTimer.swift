@@ -33,8 +33,9 @@ struct AcknowledgementTimer: Equatable, Sendable {
         if roundStart == nil { roundStart = now }
     }
 
-    /// Ends the running measurement, and starts the next measurement if the replica is still behind. The measurement is
-    /// discarded if the replica has not advanced, because the replica then acknowledged no new records.
+    /// Records an acknowledgement from the replica, which ends the current measurement of the replica's acknowledgement
+    /// latency. The measured time counts only if the replica has acknowledged new records (`hasAdvanced`). If the
+    /// replica is still behind, the next measurement starts immediately.
     mutating func acknowledged(hasAdvanced: Bool, isBehind: Bool, now: Instant) {
         if hasAdvanced, let roundStart {
             total += now.nanoseconds - roundStart.nanoseconds

@@ -45,12 +45,15 @@ public struct FollowerReplica: Sendable {
         logEnd = end
     }
 
-    /// Records that fetched batches have arrived while the follower copies the leader's log for the first time.
+    /// Tracks the progress of the follower's initial copy of the leader's log. Call this method when fetched batches
+    /// arrive.
+    ///
+    /// After a long pause in the copy, the follower may have missed tombstones or transaction markers.
     ///
     /// - Parameter deleteRetention: The topic's `delete.retention.ms`.
-    /// - Returns: True if the follower started with an empty log and has fetched without a long pause since then.
-    ///   Otherwise, the follower may have missed tombstones or transaction markers. It must then rebuild its log if
-    ///   compaction has removed records from the fetched batches (`LogRebuild`, decision 0350).
+    /// - Returns: True if the follower started with an empty log and has fetched without a long pause since then. If
+    ///   the result is false and compaction has removed records from the fetched batches, the follower must rebuild its
+    ///   log (`LogRebuild`, decision 0350).
     public mutating func continueCopy(isLogEmpty: Bool, deleteRetention: Duration, now: Instant)
         -> Bool
     {
@@ -64,11 +67,12 @@ public struct FollowerReplica: Sendable {
         return copy != nil
     }
 
-    /// Ends the follower's initial copy of the leader's log, once the follower has reached the leader's high watermark
-    /// and has a record of the current leader epoch. The leader detects the same condition at the next fetch.
+    /// Marks the follower's initial copy of the leader's log as complete if two conditions hold. The follower must have
+    /// reached the leader's high watermark, and it must have a record of the current leader epoch. The leader checks
+    /// the same conditions at the next fetch.
     ///
-    /// The high watermark alone is not enough, because a restarted leader may have compacted records above its high
-    /// watermark.
+    /// The second condition is needed after a restart of the leader. The leader's high watermark can then be lower than
+    /// the offset up to which the leader has already compacted its log.
     public mutating func endCopyIfComplete(leaderHighWatermark: Offset, lastEpoch: LeaderEpoch?) {
         if logEnd >= leaderHighWatermark, lastEpoch == leaderEpoch { copy = nil }
     }

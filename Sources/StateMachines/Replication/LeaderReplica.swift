@@ -47,7 +47,8 @@ public struct LeaderReplica: Sendable {
     public private(set) var ownAcknowledgedEnd: Offset
     private var followers: [FollowerProgress]
     private var ownTimer = AcknowledgementTimer()
-    /// The earliest time at which a slow leader proposes a leadership transfer again.
+    /// The end of the backoff between two attempts to transfer the leadership to another replica. A leader makes such
+    /// an attempt if its own disk is slow.
     private var nextSlowHandOver = Instant.zero
     /// The topic's minimum ISR size (`min.insync.replicas`).
     public private(set) var minInSync: Int
@@ -213,12 +214,11 @@ public struct LeaderReplica: Sendable {
     /// Returns true if a follower whose disk is full may join the ISR.
     ///
     /// The follower must normally have reached the leader's log end offset. A follower that is behind may join only if
-    /// the ISR is below `min.insync.replicas` and the high watermark is still below the start of this leader epoch. The
-    /// leader then needs the follower to advance the high watermark.
+    /// the ISR is below `min.insync.replicas` and the high watermark is still below the start of this leader epoch. In
+    /// that situation, the leader cannot advance the high watermark until another replica joins the ISR.
     ///
-    /// - Parameter receivesWrites: True if the partition keeps accepting writes. The follower could not store the new
-    ///   records, and would drop out of the ISR again. In this case, the follower therefore joins only if the ISR is
-    ///   below `min.insync.replicas`.
+    /// - Parameter receivesWrites: True if the partition keeps accepting writes. The follower then joins only if the
+    ///   ISR is below `min.insync.replicas`, because it cannot store new records and would drop out of the ISR again.
     public func admitsFullFollower(at offset: Offset, receivesWrites: Bool) -> Bool {
         guard !hasEnoughInSync else { return offset >= logEnd && !receivesWrites }
         return offset >= logEnd || !isHighWatermarkCurrent
@@ -259,8 +259,9 @@ public struct LeaderReplica: Sendable {
 
     // MARK: Slow replicas
 
-    /// The time that a slow leader waits before it asks the controller again to move the leadership to another replica.
-    /// An Apache Kafka controller always rejects this request, so the retries need a delay.
+    /// The minimum time between two requests in which a slow partition leader asks the controller to move the
+    /// leadership to another replica. The delay is needed because the controller may run Apache Kafka, which always
+    /// rejects such a request.
     static let slowHandOverBackoff = Duration.seconds(10)
 
     /// True if a replica has unacknowledged records, or a latency that `takeLatencies` has not returned yet. While
@@ -397,7 +398,8 @@ public struct LeaderReplica: Sendable {
     }
 
     /// Returns true if a follower is copying the whole log. Compaction must then retain all tombstones and transaction
-    /// markers, because the follower may already have copied the records that they cancel (decision 0350).
+    /// markers (decision 0350). The follower may already have copied a record, and still needs the tombstone that
+    /// deletes the record or the marker that ends the record's transaction.
     ///
     /// - Parameter deleteRetention: The topic's `delete.retention.ms`.
     public func isAwaitingCopy(deleteRetention: Duration, now: Instant) -> Bool {

@@ -8,15 +8,15 @@ public import Model
 /// fences a broker. The earliest time of fencing depends on what the broker has observed:
 ///
 /// - *A heartbeat response has arrived.* The response grants a lease of the duration `leaseMax`, measured from when the
-///   heartbeat was **sent**. A controller that responds has not fenced the broker, and waits for the session timeout
-///   before it fences the broker. That controller may also have been replaced:
-///   - It may have lost its leadership without knowing. It stops responding `confirmationAgeMax` after the voters last
-///     confirmed its leadership. After that confirmation, the voters wait at least for the quorum fetch timeout before
-///     they elect a successor. The successor then waits for `activationGrace`. `leaseMax` is derived from these three
-///     durations.
-///   - It may have resigned. A successor is then elected immediately, but waits until all leases of the resigned
-///     controller have expired.
-/// - *The heartbeat connection has failed.* If the controller also saw the disconnect, it fences the broker after a
+///   heartbeat was **sent**. The responding controller has not fenced the broker, and waits for the session timeout
+///   before it does so. The lease must also be safe if a successor replaces that controller:
+///   - The controller may have lost its leadership without knowing. `leaseMax` is derived from three durations that
+///     cover this case. The first two start when the voters last confirmed the controller's leadership. The controller
+///     stops responding after `confirmationAgeMax`. The voters elect a successor no earlier than after the quorum fetch
+///     timeout. The successor then waits for `activationGrace`.
+///   - The controller may have resigned. A successor is then elected immediately, but waits until all leases that the
+///     resigned controller has granted have expired.
+/// - *The heartbeat connection has failed.* If both sides saw the disconnect, the controller fences the broker after a
 ///   grace period (`connectionGrace`). If only the controller saw the disconnect, the controller waits until the lease
 ///   for the last received heartbeat has expired.
 /// - *The controller process is down* (connection refused). Only a new controller can fence the broker, and that

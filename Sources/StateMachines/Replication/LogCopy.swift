@@ -6,9 +6,9 @@ internal import Model
 /// A follower that fetches a compacted range cannot know whether compaction has removed tombstones or transaction
 /// markers. The follower could therefore keep older records that are in fact deleted or aborted.
 ///
-/// Fetching a compacted range is safe only if the follower started with an empty log, which is either its own log or a
-/// `LogReplacement`. In that case, the leader retains its tombstones and markers for as long as the follower makes
-/// progress.
+/// Fetching a compacted range is safe only if the follower started with an empty log. That log can be the follower's
+/// current log, or a new log that will replace the current log (`LogReplacement`). During such a copy, the leader
+/// retains its tombstones and markers for as long as the follower makes progress.
 struct LogCopy: Equatable, Sendable {
     /// A leader keeps its tombstones while a follower copies the whole log. If the follower stops making progress, the
     /// leader keeps the tombstones for at least this much longer.
@@ -38,11 +38,12 @@ struct LogCopy: Equatable, Sendable {
         now - advancedAt <= max(Self.pauseMin, deleteRetention)
     }
 
-    /// Returns true if the follower's copy of the leader's log has advanced recently. The follower can then assume that
-    /// the leader has not removed any tombstones or transaction markers in the meantime.
+    /// Returns true if the follower has recently made progress in copying the leader's log. The follower can then
+    /// assume that the leader has not removed any tombstones or transaction markers during the copying.
     ///
-    /// Each time the copy advances, the leader keeps these records for a limited time (see `isAwaited`). This method
-    /// allows only half of that time, because the follower's timer starts later than the leader's timer.
+    /// Whenever the follower makes progress, the leader keeps its tombstones and markers for a limited time (see
+    /// `isAwaited`). "Recently" means within half of that time. The margin is needed because the follower starts to
+    /// measure the time later than the leader does.
     func isUninterrupted(deleteRetention: Duration, now: Instant) -> Bool {
         now - advancedAt <= max(Self.pauseMin, deleteRetention) / 2
     }

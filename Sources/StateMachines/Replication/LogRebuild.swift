@@ -16,18 +16,21 @@ public struct LogRebuild: Sendable {
     /// The longest time for which a follower deliberately stays out of the ISR, although it has caught up with the
     /// leader. The follower stays out while it replaces its log with a copy of the leader's log.
     public static let isrDelayMax = Duration.seconds(10)
-    /// The longest time for which a follower may delay its fetches while it lacks a committed record.
+    /// While a follower rebuilds its log, it delays its fetches in order to stay out of the ISR. If the leader commits
+    /// a record that the follower lacks, the follower must resume fetching within this time.
     ///
-    /// A follower delays its fetches in order to stay out of the ISR while it rebuilds its log. The value equals the
-    /// pause of an Apache Kafka follower after a failed fetch (`replica.fetch.backoff.ms`).
+    /// The value equals the pause of an Apache Kafka follower after a failed fetch (`replica.fetch.backoff.ms`).
     static let unreplicatedTimeMax = Duration.seconds(1)
-    /// The longest time for which a follower with damaged or unreliable records waits for the rebuild of its log to
-    /// start. If the follower is outside the ISR, it fetches no new records during this wait.
+    /// How long a follower with damaged or unreliable records waits for the rebuild of its log to start, before it
+    /// reports the delay (`Obstacle.busy`). If the follower is outside the ISR, it fetches no new records during this
+    /// wait.
     static let queueTimeMax = Duration.seconds(10)
     static let backoff = Duration.seconds(1)
-    /// The maximum backoff between two attempts of a follower to rebuild its log. The leader retains its tombstones
-    /// during an attempt, and for a limited time after the attempt was abandoned. This backoff is longer than that
-    /// limited time, so the leader can remove tombstones between two attempts even if the attempts keep failing.
+    /// The maximum backoff between two attempts of a follower to rebuild its log.
+    ///
+    /// The leader does not remove tombstones during an attempt, or for a grace period after an abandoned attempt. This
+    /// backoff is longer than the grace period, so that repeated failed attempts cannot make the leader keep its
+    /// tombstones forever.
     static let backoffMax = Duration.seconds(1_800)
 
     /// The reason why the follower is not rebuilding its log at present.
@@ -45,10 +48,10 @@ public struct LogRebuild: Sendable {
     /// before the follower's log has been rebuilt.
     private struct Delay {
         let start: Instant
-        /// The follower's log end offset at the time when it began to delay its fetches to stay out of the ISR.
+        /// The follower's log end offset at the start of this delay.
         let logEnd: Offset
-        /// The last time at which a response from the leader had a high watermark of at most `logEnd`. At that time,
-        /// the follower still had all committed records.
+        /// The last time at which the follower was known to have all committed records. The follower knows this
+        /// whenever the leader responds with a high watermark at or below `logEnd`.
         var leaderIdleAt: Instant
 
         var end: Instant { min(start + isrDelayMax, leaderIdleAt + unreplicatedTimeMax) }
@@ -71,8 +74,8 @@ public struct LogRebuild: Sendable {
 
     /// Creates the state of a follower that must rebuild its log.
     ///
-    /// - Parameter isOutsideISR: True if the ISR of this leader epoch excludes the follower, and the follower has not
-    ///   fetched in this epoch yet. Only a fetch of the follower can bring it into the ISR.
+    /// - Parameter isOutsideISR: True if the follower is not in the ISR and has not fetched in the current leader
+    ///   epoch. Such a follower is certain to stay outside the ISR until it sends a fetch request.
     public init(isOutsideISR: Bool) { self.isOutsideISR = isOutsideISR }
 
     /// Finds the last fetched batch that has offset gaps in it or before it, which the leader's compaction may have
@@ -117,10 +120,10 @@ public struct LogRebuild: Sendable {
     ///
     /// - Parameter isNeededInISR: True if the partition rejects writes until another replica joins the ISR, or if the
     ///   leader is the only member of the ISR.
-    /// - Parameter lacksRecords: True if the follower is outside the ISR and has damaged or unreliable records. A fetch
-    ///   at the high watermark would make the leader count these records as replicated. The follower therefore delays
-    ///   that fetch until its log is rebuilt. If the rebuild is currently impossible (see `obstacle`), the fetch is not
-    ///   delayed.
+    /// - Parameter lacksRecords: True if the follower is outside the ISR, and some of its records are damaged or may
+    ///   differ from the leader's records. Such a follower must not fetch at the high watermark, because the leader
+    ///   would then count these records as replicated. The follower first rebuilds its log from the leader, unless
+    ///   `obstacle` prevents the rebuild.
     public mutating func admitFetch(
         from logEnd: Offset, isNeededInISR: Bool, lacksRecords: Bool = false, now: Instant
     ) -> Bool {
@@ -147,8 +150,9 @@ public struct LogRebuild: Sendable {
     /// any longer.
     public mutating func setObstacle(_ obstacle: Obstacle?) { self.obstacle = obstacle }
 
-    /// Call this method when a log with damaged or unreliable records should be rebuilt now, but the rebuild cannot
-    /// start yet. Returns `.busy` once the rebuild has waited for `queueTimeMax`, and nil before that.
+    /// Records that a log with damaged or unreliable records is waiting for its rebuild to start.
+    ///
+    /// - Returns: The obstacle `.busy` if the log has been waiting for at least `queueTimeMax`, and nil otherwise.
     public mutating func attemptQueued(now: Instant) -> Obstacle? {
         let start = queuedSince ?? now
         queuedSince = start

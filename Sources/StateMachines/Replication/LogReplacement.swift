@@ -12,14 +12,15 @@ public import Model
 /// that the leader reported while the leader section was copied. Therefore, if the leader's compaction has removed a
 /// record because of a newer record, the replacement contains that newer record.
 public struct LogReplacement: Equatable, Sendable {
-    /// The next operation that the caller must perform to build the follower's new log.
+    /// The next operation that the caller must perform while a follower builds a new log to replace its current log.
     public enum Step: Equatable, Sendable {
         /// Check with the leader whether the follower's current log has diverged. Call `matchedLeader` if the log has
         /// not diverged.
         case compareWithLeader
-        /// Read the leader's batches from this offset, and call `copied` or `readFailed`.
+        /// The caller must read the leader's batches from this offset. Afterwards, the caller must call `copied` if the
+        /// read has succeeded, or `readFailed` otherwise.
         case read(from: Offset)
-        /// Wait until the follower's current log has fetched more records from the leader.
+        /// Wait until the follower has replicated more records from the leader into the log that is being replaced.
         case waitForLog
         /// Notify the leader that the follower has finished copying the leader's batches into the new log. The leader
         /// keeps expired tombstones during the copy, and can now remove them again.
@@ -47,11 +48,12 @@ public struct LogReplacement: Equatable, Sendable {
 
     public private(set) var leaderSectionEnd = Offset.zero
     private var phase = Phase.comparing
-    /// The offset below which the new log has all of the leader's batches.
+    /// The follower has copied all of the leader's batches below this offset into the new log, which will replace the
+    /// follower's current log.
     private var copiedEnd = Offset.zero
-    /// The highest high watermark that the leader has reported while the follower copied the leader's batches into the
-    /// new log. The follower's current log must reach this offset first. Only then may the follower copy the remaining
-    /// records from its current log to the new log.
+    /// The offset that the follower's current log must reach before the follower may copy the remaining records from
+    /// the current log to the new log. The value is the maximum of the high watermarks that the leader has reported
+    /// during the copy.
     private var requiredLogEnd = Offset.zero
     private var progress: LogCopy
 
@@ -73,8 +75,10 @@ public struct LogReplacement: Equatable, Sendable {
         return .releaseLeader
     }
 
-    /// Records that the follower's current log has not diverged from the leader's log, and sets `leaderSectionEnd`. The
-    /// new log copies the records below `leaderSectionEnd` from the leader, and the later records from the current log.
+    /// Records that the follower's current log has not diverged from the leader's log.
+    ///
+    /// This method also sets `leaderSectionEnd`, the offset that determines where the replacement log gets its records.
+    /// The records below that offset come from the leader, and the later records come from the current log.
     ///
     /// - Parameter isCompactedAboveHighWatermark: True if the follower may have compacted its log at or above the
     ///   leader's high watermark. This is possible because a leader's high watermark can be low just after a restart.
@@ -94,9 +98,9 @@ public struct LogReplacement: Equatable, Sendable {
     public mutating func copied(upTo end: Offset, highWatermark: Offset, now: Instant) {
         copiedEnd = max(copiedEnd, min(end, leaderSectionEnd))
         requiredLogEnd = max(requiredLogEnd, highWatermark)
-        // After a long pause in the copying, the leader may have removed tombstones that the new log needs, so
-        // `nextStep` must abandon the new log. Do not update `progress` after such a pause, because the update would
-        // hide the pause from `nextStep`.
+        // Do not update `progress` if copying has paused for a long time. During the pause, the leader may have removed
+        // tombstones that the new log needs, so `nextStep` must abandon the new log. `nextStep` detects the pause from
+        // `progress`, and an update would hide it.
         guard progress.isUninterrupted(deleteRetention: .zero, now: now) else { return }
         progress.advanced(to: copiedEnd, now: now)
     }
@@ -107,11 +111,11 @@ public struct LogReplacement: Equatable, Sendable {
         if phase == .reading { phase = .comparing }
     }
 
-    /// Makes the follower copy all records below `end` from the leader, instead of reusing its own records, while it
-    /// rebuilds its log.
+    /// Extends the offset range that a log rebuild copies from the leader, so that the range reaches at least `end`.
+    /// The follower does not reuse its own records in that range.
     ///
-    /// - Returns: False if the follower has already told the leader that it has finished copying. The caller must then
-    ///   discard the partly rebuilt log.
+    /// - Returns: False if it is too late to extend the range, because the follower has finished copying from the
+    ///   leader. The caller must then discard the partly rebuilt log.
     public mutating func extendLeaderSection(to end: Offset) -> Bool {
         guard end > leaderSectionEnd else { return true }
         guard phase != .released else { return false }

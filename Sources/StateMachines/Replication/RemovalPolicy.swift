@@ -33,8 +33,8 @@ public enum RemovalReason: Equatable, Sendable {
     /// The committed metadata of a cluster mirror requires the log to be truncated at this offset, for example in a
     /// failover.
     case mirrorCut(Offset)
-    /// A DeleteRecords request has deleted the records below this offset, or a former leader has already deleted these
-    /// records.
+    /// The records below this offset are removed because of a DeleteRecords request, or because a former leader of the
+    /// partition has already deleted its copies of these records.
     case deleteRecords(below: Offset)
     /// The records have exceeded the topic's retention, or the source cluster of a mirrored topic has deleted the
     /// records.
@@ -182,13 +182,16 @@ public struct RemovalPolicy: Sendable {
         switch reason {
         case .diverged(_, let mayBeCommitted), .outsideLeaderLog(_, let mayBeCommitted),
             .behindRemoteLog(_, let mayBeCommitted):
-            // After a recovery of the metadata quorum, the ISR may be outdated, so records that seem uncommitted may be
-            // committed. Keep a copy on disk (`.setAside`) until an operator confirms the recovery (`isDeletionHeld`).
+            // Keep a copy of the removed records on disk (`.setAside`) if they may be committed. Always keep a copy
+            // while `isDeletionHeld` is true, which is the case after a recovery of the metadata quorum until an
+            // operator confirms that recovery. The ISR may be outdated during that time, so even records that seem
+            // uncommitted may be committed.
             return isDeletionHeld || isSetAsideEnabled && mayBeCommitted ? .setAside : .delete
         case .mirrorCut, .rebuilt:
             // Keep a copy of the removed records on disk (`.setAside`), because the follower cannot be sure that its
-            // leader has all committed records. The leader may run Apache Kafka, an operator may have accepted a data
-            // loss on the leader, or a metadata snapshot may hide an unclean election.
+            // leader has all committed records. The leader may run Apache Kafka, or an operator may have accepted a
+            // data loss on the leader. The follower may also have missed an unclean election, because a metadata
+            // snapshot does not show past elections.
             return isDeletionHeld || isSetAsideEnabled ? .setAside : .delete
         case .retention, .uploaded, .compaction: return isDeletionHeld ? .postpone : .delete
         case .leaderLogStart, .deleteRecords, .tieringEnded, .repair, .moved, .headerRepair,
@@ -201,7 +204,8 @@ public struct RemovalPolicy: Sendable {
         }
     }
 
-    /// Returns the offset below which `reason` permits a removal, or nil if the reason has no such limit.
+    /// Returns the offset below which records may be removed from the log for `reason`. Returns nil if the reason sets
+    /// no such limit.
     private func endOfEvidence(for reason: RemovalReason) -> Offset? {
         switch reason {
         case .leaderLogStart(_, let end), .behindRemoteLog(let end, _), .moved(let end),

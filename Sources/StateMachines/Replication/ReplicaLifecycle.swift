@@ -90,8 +90,9 @@ public struct ReplicaLifecycle: Equatable, Sendable {
 
     // MARK: Truncations
 
-    /// Marks the start of a truncation, during which the broker saves the records to be truncated in the set-aside
-    /// store. No other truncation may be in progress, and a new log must not be in the process of replacing this log.
+    /// Records that a truncation has started. During the truncation, the broker saves a copy of the removed records for
+    /// an operator. Do not call this method during another truncation, or while a new log is being swapped in for this
+    /// log.
     public mutating func truncationStarted() {
         precondition(!isPaused, "a truncation must wait for a swap and for another truncation")
         state = .truncating(whileBuilding: source)

@@ -36,11 +36,12 @@ public struct SlowReplica: Hashable, Sendable, CustomStringConvertible {
     public let cause: Cause
     /// The latest measured acknowledgement latency of the replicas in the slow log directory.
     public let latency: Duration
-    /// The acknowledgement latency of the same partitions' other replicas, which was compared with `latency`.
+    /// The baseline against which `latency` was judged to be slow: the acknowledgement latency of the other replicas of
+    /// the same partitions.
     public let reference: Duration
-    /// True if the slowness appears to move with the partition leaderships: another slow broker gave up its leaderships
-    /// and recovered, and this log directory became slow just afterwards. The load of the transferred partitions is
-    /// then the likely cause, so transferring their leadership again would not help.
+    /// True if this log directory became slow just after another slow broker had given up its partition leaderships and
+    /// recovered. The likely cause is then the load of the transferred partitions. Transferring their leadership again
+    /// would therefore not help.
     public let followsLeadership: Bool
 
     public var description: String {

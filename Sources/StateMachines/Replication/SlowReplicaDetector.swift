@@ -14,8 +14,8 @@ public import Model
 ///        ▲◀── enough normal intervals ─┘                                       │
 ///        └◀───────────────────── no outlier for the hold time ─────────────────┘
 ///
-/// The hold time doubles whenever a directory becomes slow again. This limits how often the directory's replicas leave
-/// and join ISRs.
+/// The *hold time* is how long a slow directory must have normal latencies before it counts as healthy. The hold time
+/// doubles whenever the directory becomes slow again, so that its replicas leave and rejoin ISRs less often.
 ///
 /// The detector handles three special cases:
 ///
@@ -24,9 +24,10 @@ public import Model
 /// - If the leader's disk blocks writes, it also blocks the leader's event loop. All followers then seem to be as slow
 ///   as the leader. The detector therefore also compares the leader's latency with a normal latency that another broker
 ///   has reported.
-/// - A partition with a heavy load can make any leader slow. The detector suspects such a load if one broker recovers
-///   after giving up its leaderships, and another directory becomes slow just afterwards. The detector then sets
-///   `followsLeadership`, which prevents another transfer of the leadership.
+/// - A partition with a heavy load can make any leader slow, so moving the leadership only moves the problem. The
+///   detector assumes this case if a slow broker recovers after giving up its leaderships, and another log directory
+///   becomes slow just afterwards. The detector then sets `followsLeadership`, so that the leadership is not moved
+///   again.
 public struct SlowReplicaDetector: Sendable {
     static let outlierFactor = 4
     /// How long a log directory's latency must stay abnormally high before the directory counts as slow. A shorter
@@ -42,9 +43,9 @@ public struct SlowReplicaDetector: Sendable {
     /// a normal interval, the score falls by 1. One abnormal interval thus cancels out three normal intervals, so the
     /// score grows if more than a quarter of the intervals are abnormal.
     private static let outlierScore = 3
-    /// The slowness score at which a log directory's high latency counts as persistent. The score rises after each
-    /// measurement interval with abnormally high latency. High latency must be persistent to mark a directory as slow,
-    /// or to keep the directory marked for longer.
+    /// The score at which a log directory's high latency counts as persistent. A directory's score rises after each
+    /// measurement interval with abnormally high latency. The detector marks a directory as slow, or extends that mark,
+    /// only if the high latency is persistent.
     private static let persistentScore = 3 * outlierScore
     private static let scoreMax = 4 * outlierScore
 
@@ -66,12 +67,13 @@ public struct SlowReplicaDetector: Sendable {
 
     /// The lowest latency that a follower has sustained for two consecutive measurements.
     ///
-    /// A single measurement is not enough, because it can be too low. The leader times how long the follower takes to
-    /// acknowledge records, and a pipelined Fetch request can restart that timer.
+    /// The latency is the time that the follower takes to acknowledge records. A single measurement can be too low,
+    /// because the leader may restart its timer when the follower sends another Fetch request before the previous
+    /// request is answered (pipelining).
     private struct Baseline {
         var latest: Duration
-        /// The lowest latency that the follower has sustained for two consecutive measurements, or nil until the
-        /// follower has been measured twice.
+        /// The follower's lowest latency so far, or nil until the follower has been measured twice. Of every two
+        /// consecutive measurements, only the higher value counts.
         var lowest: Duration?
     }
 
@@ -113,9 +115,9 @@ public struct SlowReplicaDetector: Sendable {
     private var slowSyncs: (current: Set<ReplicaLocation>, previous: Set<ReplicaLocation>) = (
         [], []
     )
-    /// The normal latencies that other brokers have reported in the current and in the previous interval. When another
-    /// broker finds that a leader is slow, it reports the latency that it measures for healthy replicas. The detector
-    /// compares the slow leader's latency with that value. The key is the slow leader's broker ID.
+    /// The baseline latencies for the leaders that other brokers have reported as slow, by the leader's broker ID. Each
+    /// report includes the latency that the reporting broker measures for healthy replicas, and that latency is the
+    /// baseline. The detector keeps the reports of the current and the previous measurement interval.
     private var references: (current: [BrokerID: Duration], previous: [BrokerID: Duration]) = (
         [:], [:]
     )
@@ -124,8 +126,10 @@ public struct SlowReplicaDetector: Sendable {
 
     // MARK: Events
 
-    /// Records the mean latency of `follower` in the current interval, and updates the follower's baseline. The
-    /// baseline is the lowest latency that the follower has not exceeded in two consecutive measurements.
+    /// Records the mean latency of `follower` in the current interval, and updates the follower's baseline latency.
+    ///
+    /// For each pair of consecutive measurements, this method takes the higher latency. The baseline is the minimum of
+    /// these values, so a single low measurement cannot lower the baseline.
     public mutating func recordMeanLatency(_ latency: Duration, of follower: BrokerID) {
         let lowest = baselines[follower].map {
             min($0.lowest ?? .seconds(Int32.max), max($0.latest, latency))

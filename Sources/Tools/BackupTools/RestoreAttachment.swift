@@ -21,8 +21,9 @@ struct RestoreAttachment: Sendable {
 
     /// The first leader epoch of each tiered topic in the new cluster.
     private(set) var firstEpochs: [Identifier: LeaderEpoch] = [:]
-    /// For each partition whose older records stay in the bucket, the offset, the leader epochs and the producer state
-    /// with which its local log starts.
+    /// The config records for the new cluster. These configs prevent the new cluster from changing the original
+    /// cluster's tiered storage bucket. They also prevent the new cluster from reading remote records that were written
+    /// after the restore point.
     private(set) var localStarts: [LogID: LogContinuation] = [:]
     /// The config records for the new cluster that keep it from changing the original cluster's tiered storage bucket,
     /// and from reading remote records that were written after the restore point.
@@ -114,11 +115,11 @@ struct RestoreAttachment: Sendable {
 
     // MARK: Selecting the segments
 
-    /// The oldest part of a partition's log that can be read from remote segments. This part begins at the log start
-    /// offset and has no offset gap.
+    /// The initial part of a partition's log that remote segments cover without an offset gap. This part begins at the
+    /// log start offset.
     private struct RemotePrefix {
         let size: Int64
-        /// The manifest of the last remote segment that belongs to this `RemotePrefix`.
+        /// The manifest of the last remote segment in this part of the log.
         let manifest: SegmentManifest
         /// The offset, the leader epochs and the producer state at the end of the last remote segment.
         let state: LogContinuation
@@ -148,8 +149,8 @@ struct RestoreAttachment: Sendable {
             try reportDamage(error)
             return nil
         }
-        // After an unclean election, the bucket can have segments that do not belong to the partition's log.
-        // `RemoteLog` uses the leader epochs to ignore these segments.
+        // After an unclean leader election, the bucket can contain segments that are no longer part of the partition's
+        // log. `RemoteLog` recognizes these segments by their leader epochs, and ignores them.
         let log = RemoteLog(
             RemoteSegmentList(topic: partition.log.partition.topic, uploaded: segments),
             epochs: state.epochs.map { EpochStart($0.epoch, at: $0.startOffset) },

@@ -15,7 +15,8 @@ internal import ToolKit
 /// `martlet backup drill`: restores the backup into a temporary cluster, and compares that cluster with the source
 /// cluster through ordinary clients. The drill changes neither the backup nor the source cluster.
 struct RestoreDrill {
-    /// The connection to the source cluster or to the temporary cluster.
+    /// The connection to one of the two compared clusters: the source cluster, or the temporary cluster into which the
+    /// backup is restored.
     private struct Side {
         let client: ClientConfiguration
         let admin: Admin

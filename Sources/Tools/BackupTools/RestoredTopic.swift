@@ -11,11 +11,11 @@ internal import ToolKit
 /// One topic that is restored into a running cluster. This type describes the topic's content in the restore point, and
 /// creates and configures the new topic.
 struct RestoredTopic {
-    /// The base value for the topic's `max.message.bytes` during a restore. It must be large enough for the topic's
-    /// largest record.
+    /// The base value for the topic's `max.message.bytes` during a restore. The value must be large enough for the
+    /// topic's largest record.
     ///
-    /// Each restore adds its own number to this value, so that `--resume` can recognize the topic by the resulting
-    /// limit.
+    /// The actual limit is this value plus a number that identifies the restore (derived from `identity`). `--resume`
+    /// checks the limit to verify that the same restore has created the topic.
     private static let recordBytesMax: Int64 = 64 << 20
     private static let sizeLimitKey = "max.message.bytes"
 
@@ -64,8 +64,8 @@ struct RestoredTopic {
         }
     }
 
-    /// A number that identifies this restore. `--resume` uses the number to verify that an interrupted run of the same
-    /// restore has created the target topic, and thus never writes to an unrelated topic.
+    /// A number that identifies this restore. `--resume` uses the number to verify that the target topic was created by
+    /// an interrupted run of the same restore. This check prevents writes to an unrelated topic.
     private var identity: Int64 {
         point.time.rawValue &+ (partitions.map(\.id).min()?.rawValue ?? 0)
     }

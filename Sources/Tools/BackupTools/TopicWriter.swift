@@ -90,6 +90,9 @@ struct TopicWriter {
     }
 
     /// Sends the remaining buffered records to the cluster.
+    ///
+    /// - Throws: `ToolFailure` if this is a resumed restore and the last record of a target partition was not found in
+    ///   the backup, or if sending fails.
     mutating func finish() async throws(ToolFailure) {
         let unchecked = targets.sorted { $0.key < $1.key }.compactMap(\.value.unchecked)
         if let written = unchecked.first { throw Self.difference(at: written) }

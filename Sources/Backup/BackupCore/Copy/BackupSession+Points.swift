@@ -40,8 +40,8 @@ extension BackupSession {
         for partition in partitions { trackers[partition]?.releaseChanges() }
     }
 
-    /// Receives the result of one query for the high watermarks of all partitions that the restore point includes. The
-    /// caller must not fetch records between `beginAttempt()` and the first such query.
+    /// Receives the result of one query for the high watermarks of all partitions in the restore point. After
+    /// `beginAttempt()`, the caller must query the high watermarks before it fetches any records.
     package mutating func receive(highWatermarks: [TopicPartition: Offset]) {
         for partition in includedPartitions {
             let position = trackers[partition]?.progress.position

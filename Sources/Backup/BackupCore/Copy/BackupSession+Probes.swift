@@ -83,13 +83,13 @@ extension BackupSession {
         }
     }
 
-    /// Returns the index in `tracker.probes.checks` of the next check to run, or nil if no check can run now. A check
-    /// is a fetch that examines the leader's log instead of copying records. Call this method only after the backup has
-    /// copied the log up to its high watermark.
+    /// Returns the index in `tracker.probes.checks` of the next check to run, or nil if no check can run now. Each
+    /// check fetches from the leader to find out which records the leader has, and copies nothing. Call this method
+    /// only after the backup has copied the log up to its high watermark.
     ///
-    /// An `earlierCopy` check tests whether the leader still has the last batch of an earlier backup of the partition.
-    /// The check is skipped if the current backup ends with the same batch. The check is postponed while the current
-    /// backup lacks offsets that the earlier backup has.
+    /// If the partition was backed up before, an `earlierCopy` check tests whether the leader still has the last batch
+    /// of that old copy. The check is unnecessary if the new copy ends with the same batch. The check must wait while
+    /// the new copy has a gap at offsets that the old copy contains.
     func nextCheck(of tracker: LogTracker) -> Int? {
         guard attempt == nil else { return nil }
         return tracker.probes.checks.firstIndex { check in
@@ -181,9 +181,9 @@ extension BackupSession {
             throw error
         }
         guard fetch.offset == tracker.progress.position else {
-            // The failed fetch did not request new records. Its purpose was to verify that the leader still has the
-            // last batch that the backup has copied. Skip that verification, as the backup also does if retention has
-            // deleted the batch, and continue to copy the log.
+            // The failed fetch did not request new records. It only checked that the leader still has the last batch
+            // that the backup has copied. Skip that check, and continue to copy the log. The backup skips the check in
+            // the same way when retention has deleted the batch.
             trackers[partition]?.confirmedEpoch = fetch.leaderEpoch
             return
         }

@@ -49,7 +49,8 @@ package struct BackupSession {
         case compactedAhead(TopicPartition)
         /// The leader could not serve these offsets, so the backup has skipped them.
         case recordsSkipped(TopicPartition, Range<Offset>)
-        /// The leader can serve offsets that the backup had skipped, so the partition is copied again.
+        /// The backup skipped some offsets earlier because the leader could not serve them. The leader can serve them
+        /// now, so the backup copies the partition again.
         case gapReadable(TopicPartition)
         /// The topic was deleted, no longer matches the topic filter, or the backup has lost the permission to read it.
         case topicRemoved(Identifier)
@@ -60,9 +61,11 @@ package struct BackupSession {
     static let checkpointInterval: Int64 = 64
     /// Kafka's default of `delete.retention.ms`.
     private static let defaultTombstoneRetention = Duration.hours(24)
-    /// The lag at which the backup assumes that it may have missed tombstones of a compacted log. While the backup
-    /// lags, it may not notice that someone has temporarily lowered `delete.retention.ms`. Compaction may then have
-    /// removed tombstones before the backup copied them.
+    /// If the backup is at least this far behind a compacted log, the backup assumes that it may have missed
+    /// tombstones.
+    ///
+    /// A lagging backup may not notice a temporary reduction of `delete.retention.ms`. Such a reduction lets compaction
+    /// remove tombstones before the backup has copied them.
     private static let unobservedTimeMax = Duration.minutes(5)
 
     /// The manifest of the newest backup object, without its list of chunks. Until the first object exists, the
@@ -83,9 +86,10 @@ package struct BackupSession {
     /// The wall-clock time of the restore point that the next backup object will store, and the configured interval
     /// between restore points. The value is nil if no restore point is waiting to be stored.
     var pendingPoint: (clockTime: Timestamp, interval: Duration)?
-    /// The most recent restore point. The backup compares the next restore point with this restore point to detect lost
-    /// records. The caller sets the initial value, which comes from the previous backup chain if this chain has no
-    /// restore point yet.
+    /// The most recent restore point, with which the backup compares the next restore point to detect lost records.
+    ///
+    /// The caller sets the initial value. If the current backup chain has no restore point yet, that value comes from
+    /// the previous chain.
     package var previousPoint: WrittenPoint?
     /// The number of the oldest backup chain that has not been deleted. The `BackupTimeline` drops the events of
     /// earlier chains.
@@ -371,9 +375,9 @@ package struct BackupSession {
 
     /// Adds fetched batches to the next backup object.
     ///
-    /// Also updates two samples of the partition. The backup uses the sampled timestamps (`RetentionSummary`) to detect
-    /// records that were deleted early. It uses the sampled keys (`KeySample`) to detect that a compacted partition was
-    /// rolled back.
+    /// Also updates the data with which the backup detects lost records in the partition:
+    /// - A sample of timestamps (`RetentionSummary`) reveals records that were deleted before their retention time.
+    /// - A sample of keys (`KeySample`) reveals that a compacted partition has returned to an earlier state.
     mutating func store(_ read: LogTracker.Read, of partition: TopicPartition, from: Offset) {
         guard let tracker = trackers[partition] else { return }
         if !read.batches.isEmpty { trackers[partition]?.emptyLog = nil }
@@ -393,8 +397,9 @@ package struct BackupSession {
             } else {
                 state.keySamples[id] = nil
             }
-            // Only `martlet restore --topic` and the schema registry choose their own producer IDs. Outside the
-            // registry's topic, such a producer ID therefore shows that a restore wrote the batch.
+            // Producers normally receive their producer ID from a broker. Only `martlet restore --topic` and the schema
+            // registry choose their own IDs. If a batch outside the registry's topic has a self-chosen producer ID, a
+            // restore must therefore have written the batch.
             if read.hasSelfAssignedProducer, partition.topic != SchemaIDs.topic {
                 state.retentionSummaries[id]?.isRestored = true
             }

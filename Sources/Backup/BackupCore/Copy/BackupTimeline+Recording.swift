@@ -2,14 +2,15 @@ internal import InternalRecords
 internal import Model
 
 extension BackupTimeline {
-    /// The shortest time between two restore points that can count as an outage of the backup. This minimum applies
-    /// even if the configured interval between restore points is very short.
+    /// A period without a restore point never counts as an outage of the backup if the period is shorter than this
+    /// duration. This rule applies even if the configured interval between restore points is very short.
     static let pointDistanceMin = Duration.seconds(10)
     /// A period without a restore point counts as an outage of the backup if the period is longer than the configured
     /// interval multiplied by this factor.
     private static let outageFactor: Int64 = 3
-    /// The key of the summary event, which replaces the oldest data losses when the `BackupTimeline` reaches its size
-    /// limit. This key is lower than the keys of all other events.
+    /// The key of the event that summarizes old data losses. When the `BackupTimeline` has too many events, it drops
+    /// the oldest data loss events and adds their totals to this summary. This key is lower than the keys of all other
+    /// events.
     private static let unlistedKey: Int64 = -1
     /// The suffix of the topics in which a Streams application deletes each record after it has processed the record.
     private static let repartitionSuffix = "-repartition"
@@ -62,11 +63,11 @@ extension BackupTimeline {
         do {
             configs = try old.state.settings.map(MetadataRecord.init(framed:)).topicConfigs
         } catch {
-            // The stored topic configs cannot be decoded, so continue without them. Ignoring the error is safe, because
-            // an attempt to restore `old` reports the damaged configs.
+            // The topic configs of the restore point `old` cannot be decoded, so continue without them. Ignoring the
+            // error is safe, because a restore from that point would report the damaged configs.
             //
-            // The configs are needed only for the retention time, after which the backup stops reporting lost records.
-            // Without the configs, the report of a loss that this call finds never expires.
+            // This method needs only each topic's retention time, which determines how long the backup reports lost
+            // records. Without the retention time, the backup reports them indefinitely.
             configs = [:]
         }
         var events: [Event] = []
@@ -136,11 +137,14 @@ extension BackupTimeline {
         }
     }
 
-    /// Merges each new event about deleted records with the earlier event of the same kind and topic, so that repeated
-    /// deletions do not fill the timeline. Removes the earlier events that are replaced, and returns the events to add.
+    /// Merges repeated deletions of records into one event, so that they do not fill the `BackupTimeline`. A new event
+    /// is merged with the stored event of the same kind and topic. Removes the stored events that are replaced, and
+    /// returns the events to add.
     ///
-    /// For deletions by regular retention, only the event with the most offsets is kept. For records that were deleted
-    /// before their retention had expired, the offset counts are summed within each backup chain.
+    /// - If regular retention has deleted the records, only the event with the larger number of deleted offsets is
+    ///   kept.
+    /// - If the records were deleted before their retention had expired, the numbers of deleted offsets are added up.
+    ///   Both events must belong to the same backup chain.
     private mutating func mergeRepeatedDeletions(_ events: [Event], at time: Timestamp) -> [Event] {
         events.compactMap { event in
             let found = entries.first {
@@ -200,10 +204,10 @@ extension BackupTimeline {
 }
 
 extension BackupTimeline.Event {
-    /// Creates a `BackupTimeline` event that reports records which the source cluster has lost. The event's time range
-    /// starts at the oldest copy in `copies`, and ends at the restore point `new`.
+    /// Creates a `BackupTimeline` event that reports that the source cluster has lost records.
     ///
-    /// - Parameter copies: The copies of the affected partitions in earlier restore points.
+    /// - Parameter copies: The earlier backups of the affected partitions. The event's time range starts at the time of
+    ///   the oldest of these backups, and ends at the time of the restore point `new`.
     fileprivate init(
         _ kind: Kind, of copies: [EarlierCopy], from old: WrittenPoint, to new: WrittenPoint
     ) {

@@ -18,21 +18,24 @@ struct CopyComparison {
         /// The backed-up batches that the partition's leader no longer has, by partition. To find these batches, the
         /// backup looks up the last batch of each earlier backup in the leader's log.
         var lostBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
-        /// The batches of earlier backups that can no longer be compared with the leader's log, because the leader has
-        /// compacted that log. The backup normally looks for these batches on the leader to detect lost records.
+        /// The backed-up batches that the backup can no longer look up in the leader's log, because the leader has
+        /// compacted that log. The backup cannot tell whether the leader has lost these batches.
         var compactedBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
     }
 
-    /// To detect lost records, the backup compares each new copy of a partition with the partition's earlier copies.
-    /// While the new copy is incomplete, at most this many earlier copies wait for that comparison. If there are more,
-    /// only the oldest copies are compared.
+    /// The maximum number of earlier backups of a partition that can wait for a comparison.
+    ///
+    /// When the backup copies a partition again, it compares the new copy with the earlier backups to detect lost
+    /// records. These comparisons must wait until the new copy is complete. If the limit is exceeded, only the oldest
+    /// backups are compared.
     private static let openCopiesMax = 16
 
-    /// The earlier backup copies of a log that cannot be compared with its new copy yet, because the new copy is
-    /// incomplete. These comparisons wait for a later restore point. The key is the log ID of the new copy.
+    /// The earlier backup copies that still have to be compared with a new copy of the same partition. The key is the
+    /// log ID of the new copy. The new copy is still incomplete, so the comparison waits for a later restore point.
     private(set) var open: [LogID: [EarlierCopy]] = [:]
-    /// For each topic, one entry for each partition that has lost records in the source cluster. The entry describes an
-    /// earlier backup copy that still contains lost records. If there are several such copies, the largest is chosen.
+    /// For each topic, the earlier backups that still contain records that the source cluster has lost. The list has
+    /// one entry for each affected partition. If a partition has several such backups, the entry is the backup that
+    /// covers the most offsets.
     private(set) var rewound: [Identifier: [EarlierCopy]] = [:]
 
     init(of new: WrittenPoint, after old: WrittenPoint?, _ evidence: Evidence) {
@@ -63,16 +66,18 @@ struct CopyComparison {
             isSameChain && later.id != earlier && !evidence.repeatedLogs.contains(earlier)
         let isUnread = new.state.unreadPartitions[partition] != nil
         let gaps = new.state.gaps(of: later.id, within: offsets)
-        // A partition that is shorter in the new restore point than in the old restore point may have lost records.
-        // However, an old backup chain keeps running while a new chain makes its full copy, so the old chain can be
-        // slightly ahead. Across chains, a shorter partition therefore proves a loss only if the new chain started to
-        // copy the partition after the old chain's last restore point.
+        // If a partition is shorter in the new restore point than in the old restore point, the partition may have lost
+        // records. There is an exception if the restore points belong to different backup chains (a chain is a full
+        // backup with its incremental backups). The old chain keeps running during the new chain's full backup, so the
+        // old chain can be slightly ahead. In that case, a shorter partition proves a loss only if the new chain
+        // started to copy the partition after the old chain's last restore point.
         let isLater = isSameChain || old.clockTime < later.log.startTime
         var (undecided, lost): ([EarlierCopy], EarlierCopy?) = ([], nil)
         for var copy in old.copies(of: earlier, replacedBy: later.id, inChain: new.chain) {
             if !hasDiverged, isUnread || copy.hasOffset(in: gaps) {
-                // Do not compare the offsets below the new copy's log start offset. The source cluster has deleted
-                // those records, and the backup's event history (`BackupTimeline`) reports that deletion separately.
+                // Do not compare the offsets below the partition's log start offset in the new restore point. The
+                // source cluster has deleted those records, and the backup's event history (`BackupTimeline`) reports
+                // that deletion separately.
                 copy.offsets = copy.offsets.clamped(to: offsets.lowerBound..<Offset(.max))
                 let isContained =
                     isUnread

@@ -7,9 +7,9 @@ internal import Model
 /// `--accept-loss`. The restore still prints a warning, because the leader may have accepted records after its last
 /// response to the backup.
 struct EmptyLog {
-    /// The longest time for which the backup assumes that an empty partition has stayed empty. The time starts at the
-    /// leader's last response. If the backup learns only after this time that the partition is offline, the partition
-    /// no longer counts as empty, because it may have received records.
+    /// How long after the leader's last response the backup still assumes that an empty partition is empty. If the
+    /// backup finds the partition offline within this time, the partition still counts as empty. After this time it
+    /// does not, because it may have received records in the meantime.
     ///
     /// The limit leaves enough time for the broker's session to expire, and for the backup's requests to time out.
     static let unobservedTimeMax = Duration.minutes(1)
@@ -25,9 +25,11 @@ struct EmptyLog {
         (self.time, self.leaderEpoch) = (time, leaderEpoch)
     }
 
-    /// Updates this observation of an empty partition with the partition's current metadata (`found`), and returns the
-    /// result. The backup calls this method when it cannot read the partition's high watermark. Returns nil if the
-    /// partition may no longer be empty, because a leader may have accepted records that the backup has not seen.
+    /// Decides from the partition's current metadata (`found`) whether the partition is still known to be empty. The
+    /// backup calls this method when it cannot read the partition's high watermark.
+    ///
+    /// - Returns: An updated copy of this value if the partition is still empty. Nil if a leader may have accepted
+    ///   records that the backup has not seen.
     func updated(with found: ClusterTopology.Partition, now: Timestamp) -> EmptyLog? {
         guard found.leaderEpoch > leaderEpoch else { return self }
         guard found.leader == .none, found.leaderEpoch.rawValue - 1 == leaderEpoch.rawValue,

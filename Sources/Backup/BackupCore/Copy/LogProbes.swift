@@ -27,11 +27,12 @@ struct LogProbes {
     /// offsets that were skipped as unreadable.
     var checks: [Check] = []
     /// The number of empty fetch responses that the backup has received while retrying offsets that it had skipped as
-    /// unreadable. `planChecks` resets the count to 0.
+    /// unreadable. The count is reset whenever the backup plans a new round of `checks`.
     var emptyResponseCount = 0
     /// The time at which the backup last checked whether the leader serves the skipped offsets again.
     var gapCheckTime: Timestamp?
-    /// The offset at which a fetch of new records has last failed, and the time of the first failure at that offset.
+    /// The fetch offset of the latest failed fetch of new records, and the time at which a fetch at that offset first
+    /// failed.
     var failure: (offset: Offset, since: Timestamp)?
     /// The running search for the next readable offset after an unreadable offset. No records are copied during the
     /// search.
@@ -45,7 +46,7 @@ struct GapSearch {
     private let end: Offset
     /// The highest offset whose fetch has failed.
     private var unreadable: Offset
-    /// The lowest offset above `unreadable` that the leader has served.
+    /// The lowest offset after the gap that the search has fetched successfully, or nil if no such offset is known yet.
     private var readable: Offset?
 
     /// Creates a search for the first readable offset after an offset that the leader cannot serve.

@@ -39,7 +39,8 @@ package struct LogTracker {
     package private(set) var progress: LogProgress
     /// The batch that ends at `progress.position`, or nil if that batch was not copied.
     private(set) var lastBatch: BatchFingerprint?
-    /// The highest log start offset that any leader has reported since the last call of `lowerLogStart(to:)`.
+    /// The highest log start offset that any leader has reported. The value decreases only if deleted records reappear
+    /// on the leader (see `lowerLogStart(to:)`).
     private(set) var logStartOffset: Offset
     /// The log start offset that the current leader has reported most recently. This offset decreases if a broker
     /// restarts from an earlier state, and also if a new leader has deleted fewer records than the previous leader.
@@ -81,7 +82,8 @@ package struct LogTracker {
             progress ?? LogProgress(position: .zero, lastEpoch: .none, openTransactions: [])
     }
 
-    /// Creates the tracker of a log that a cluster mirror copies. Such a log has no backup metadata.
+    /// Creates a tracker for a cluster mirror instead of a backup. The topic ID, the replication factor and the start
+    /// time matter only to a backup, so they get placeholder values.
     package init(_ partition: TopicPartition, progress: LogProgress, lastBatch: RecordBatchHeader?)
     {
         let log = ArchivedLog(
@@ -103,9 +105,9 @@ package struct LogTracker {
 
     /// Returns the next fetch to send to the leader.
     ///
-    /// Until the copy has been checked in the current leader epoch, the fetch rereads the last copied batch to confirm
-    /// that the leader still has it. This is impossible if the leader's log is shorter than the copy. In that case, the
-    /// fetch starts after the last copied batch, and the response reveals whether the leader has lost records.
+    /// In each new leader epoch, the backup first fetches its last copied batch again, to confirm that the leader still
+    /// has that batch. The backup skips this step if the leader's log ends before the end of that batch. The fetch then
+    /// starts after the last copied batch, and the response shows whether the leader has lost records.
     package func nextFetch(leaderEnd: Offset, leaderEpoch: LeaderEpoch) -> BackupSession.Fetch {
         let repeated = progress.position <= leaderEnd ? comparisonOffset(in: leaderEpoch) : nil
         return BackupSession.Fetch(
@@ -113,8 +115,9 @@ package struct LogTracker {
             lastFetchedEpoch: progress.lastEpoch, leaderEpoch: leaderEpoch)
     }
 
-    /// Returns the offset range that has been copied so far, with an abort marker for each open transaction. A restore
-    /// point uses this range if the backup currently cannot read the log.
+    /// Returns the offset range that has been copied so far. The result also lists an abort marker for each transaction
+    /// that is still open at the end of the range. If the backup currently cannot read the log, a new restore point
+    /// uses this result.
     func cutOfCopiedBatches(leaderEpoch: LeaderEpoch) -> LogCut {
         LogCut(
             offsets: logStartOffset..<max(logStartOffset, progress.position),
@@ -131,11 +134,11 @@ package struct LogTracker {
     /// choose end offsets that exclude some of the new commits and transactions.
     package mutating func holdChanges() { isHolding = true }
 
-    /// Ends the mode that `holdChanges()` has started. Applies the offset commits that were held back, and clears the
-    /// list of the transactions that ended in the meantime.
+    /// Stops holding back offset commits and ended transactions (see `holdChanges()`). Applies the held offset commits,
+    /// and forgets the held transactions.
     ///
-    /// The list is no longer needed, because all end offsets that a later search (`ConsistentCut`) can choose lie after
-    /// these commits and transactions.
+    /// The held transactions are no longer needed. A later search for end offsets (`ConsistentCut`) can only choose
+    /// offsets that lie after all held commits and transactions.
     package mutating func releaseChanges() {
         isHolding = false
         Self.merge(

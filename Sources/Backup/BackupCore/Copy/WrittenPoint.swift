@@ -26,10 +26,11 @@ package struct WrittenPoint: Sendable {
             .union(state.earlierCopies.values.joined().map(\.chain))
     }
 
-    /// Returns a description of each copy that the backup has made of one partition, oldest first.
+    /// Describes the backups of one partition, oldest first.
     ///
-    /// The last element describes the copy in this restore point. The other elements describe earlier copies that still
-    /// have to be compared with this restore point, to detect records that the source cluster has lost.
+    /// The last element is the partition's backup in this restore point. The other elements are older backups of the
+    /// partition. They still have to be compared with this restore point, to detect records that the source cluster has
+    /// lost.
     func copies(of id: LogID) -> [EarlierCopy] {
         let own = state.cuts[id].map {
             EarlierCopy(
@@ -40,12 +41,12 @@ package struct WrittenPoint: Sendable {
         return (state.earlierCopies[id] ?? []) + (own.map { [$0] } ?? [])
     }
 
-    /// Returns the existing backups of a partition that must be compared with the next restore point to detect lost
-    /// records.
+    /// Returns the backed-up copies of a partition's log that must be compared with the next restore point to detect
+    /// lost records.
     ///
-    /// The result normally includes the partition's backup in this restore point. That backup is omitted if the next
-    /// restore point merely appends to it, which is the case if `successor` equals `id` and the backup chain stays the
-    /// same.
+    /// The result normally includes the copy in this restore point. That copy needs no comparison, and is omitted, if
+    /// the next restore point only appends records to it. This is the case if both restore points have the same log ID
+    /// and belong to the same backup chain.
     ///
     /// - Parameters:
     ///   - id: The ID of the partition's backed-up log in this restore point. The ID changes whenever the partition is
@@ -56,9 +57,8 @@ package struct WrittenPoint: Sendable {
         chain == next && id == successor ? state.earlierCopies[id] ?? [] : copies(of: id)
     }
 
-    /// Returns, for each partition, the backed-up copy that covers the most offsets. A partition can have several
-    /// copies: the copy in this restore point, and older copies that have not been compared with this restore point
-    /// yet.
+    /// Returns, for each partition, the backed-up log that covers the most offsets. The candidates are the partition's
+    /// log in this restore point, and older backups of that log that still have to be compared with it.
     func largestCopies(of partitions: [RestorePoint.Partition]) -> [EarlierCopy] {
         partitions.compactMap { copies(of: $0.id).max { $0.offsetCount < $1.offsetCount } }
     }

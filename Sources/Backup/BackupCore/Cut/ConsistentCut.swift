@@ -22,14 +22,15 @@ package import Model
 ///
 /// Transaction markers do not identify their transaction, so rule 2 may include more parts than are necessary.
 package struct ConsistentCut {
-    /// The high watermarks and the transactions of one log, which are the input for choosing consistent end offsets.
+    /// The high watermarks and the transactions of one log. `ConsistentCut` uses them to choose end offsets that split
+    /// no transaction.
     ///
-    /// `transactions` contains every transaction that is still open at the end of the log's copy. It also contains
-    /// every transaction that has ended since the caller began to collect the values in `highWatermarks`.
+    /// `transactions` contains every transaction that is still open at the offset up to which the log has been copied.
+    /// It also contains every transaction that has ended since the caller began to read the high watermarks.
     package struct Log {
         let partition: TopicPartition
-        /// The high watermarks of all logs are read several times. This array has the values for this log, oldest
-        /// first. The log has been copied up to the last value.
+        /// Successive values of this log's high watermark, oldest first. To choose the end offsets, the caller reads
+        /// the high watermarks of all logs several times. The caller has copied this log up to the last value.
         let highWatermarks: [Offset]
         let transactions: [TransactionPart]
 
@@ -64,22 +65,25 @@ package struct ConsistentCut {
     /// The end offset (exclusive) of the cut in each log.
     package private(set) var ends: [Offset]
     private let logs: [Log]
-    /// One set of producers for each interval between two consecutive readings of the high watermarks. A producer is in
-    /// the set if no commit or abort marker was being written for that producer in the interval.
+    /// The results of querying the transaction coordinators, with one set for each round of queries. A set contains the
+    /// producers for which the coordinator was not writing commit or abort markers at that time. Each round of queries
+    /// runs between two reads of the high watermarks.
     private let producersWithoutPendingMarkers: [Set<ProducerID>]
     private var partsByProducer: [ProducerID: [PartIndex]] = [:]
     private var logsByPartition: [TopicPartition: Int] = [:]
     private var included: Set<PartIndex> = []
-    /// The transaction parts that `applyRules(to:)` has not processed yet. A part consists of the batches that one
-    /// transaction wrote to one partition. Each listed part must lie below the end offsets, so `applyRules(to:)` must
-    /// find and include the transaction's parts in the other partitions too.
+    /// The work list of `applyRules(to:)`. Each element is a transaction part, which consists of the batches that one
+    /// transaction wrote to one partition. These parts are already included in the result. `applyRules(to:)` still has
+    /// to include the other parts of the same transactions.
     private var pending: [PartIndex] = []
 
     /// Computes an end offset for each log, so that each transaction is either complete or absent.
     ///
-    /// - Parameter producersWithoutPendingMarkers: The caller reads the high watermarks at least twice, and queries the
-    ///   transaction coordinators between consecutive reads. This array has one set for each round of queries. The set
-    ///   contains the producers whose coordinator was not writing commit or abort markers for them.
+    /// The caller must have read the high watermarks at least twice. Between every two reads, it must have queried the
+    /// transaction coordinators.
+    ///
+    /// - Parameter producersWithoutPendingMarkers: One set of producers for each round of coordinator queries. A
+    ///   producer is in the set if no commit or abort marker was being written for that producer.
     package init(of logs: [Log], producersWithoutPendingMarkers: [Set<ProducerID>])
         throws(Undecided)
     {
@@ -94,9 +98,9 @@ package struct ConsistentCut {
             }
         }
         for log in logs.indices { extend(log, to: logs[log].highWatermarks[0]) }
-        // So far, each log ends at the high watermark that was read first. At that time, a transaction may have had its
-        // commit marker in only some of its partitions. To avoid splitting such a transaction, extend the logs' end
-        // offsets to include all batches that may belong to the transaction.
+        // Each log now ends at the oldest value in its `highWatermarks`. When these values were read, a transaction may
+        // have had its commit marker in only some of its partitions. To avoid splitting such a transaction, raise the
+        // end offsets so that they include all batches that may belong to the transaction.
         for producer in partsByProducer.keys.sorted() {
             for index in partsByProducer[producer] ?? [] where !isLater(index, thanMarkerIn: 0) {
                 try require(index)
@@ -105,7 +109,7 @@ package struct ConsistentCut {
         while let index = pending.popLast() { try applyRules(to: index) }
     }
 
-    /// Returns the committed transactions of one log that the cut includes. `log` is the index of the log.
+    /// Returns the transactions of one log that a restore treats as committed. `log` is the index of the log.
     package func includedTransactions(of log: Int) -> [TransactionPart] {
         logs[log].transactions.indices.filter { included.contains(PartIndex(log: log, part: $0)) }
             .map { logs[log].transactions[$0] }
@@ -133,9 +137,8 @@ package struct ConsistentCut {
         // The backup reads the high watermarks of all logs in several rounds. `reading` is the index of the first round
         // in which this log's high watermark was above the transaction's commit marker.
         //
-        // In that round, the high watermarks of the other logs may still have been below some batches of the
-        // transaction. Only the following round is certain to include all these batches. Throw if there is no following
-        // round.
+        // That round may have read the other logs too early to cover all batches of the transaction. Only the next
+        // round is certain to cover all batches, so throw if the next round has not happened yet.
         guard reading < producersWithoutPendingMarkers.count else { throw undecided(index) }
         extend(index.log, to: part.offsets.upperBound)
         for other in partsByProducer[part.producerID] ?? [] where !included.contains(other) {
@@ -152,35 +155,35 @@ package struct ConsistentCut {
         }
     }
 
-    /// Compares two transactions of the same producer. Returns true if the batches at `index` are certain to belong to
-    /// a later transaction than the one that the caller is examining.
+    /// Returns true if the batches at `index` certainly belong to a later transaction than a reference transaction of
+    /// the same producer. The parameter `reading` describes the reference transaction.
     ///
-    /// - Parameter reading: The backup reads the high watermarks of all logs in several rounds. This is the index of a
-    ///   round in which a marker of the caller's transaction was already below the high watermark.
+    /// - Parameter reading: The index of a round in which the backup read the high watermarks of all logs. In that
+    ///   round, a marker of the reference transaction (the caller's transaction) was already below the high watermark.
     private func isLater(_ index: PartIndex, thanMarkerIn reading: Int) -> Bool {
         let (log, part) = (logs[index.log], self[index])
-        // The high watermarks in round `reading` already covered a marker of one of this producer's transactions. A
-        // coordinator writes markers only after all batches of the transaction are below the high watermarks, so round
-        // `reading + 1` covers that whole transaction. A batch that first appears after that round must therefore
-        // belong to a later transaction.
+        // In round `reading`, a marker of the reference transaction was already below the high watermark. A coordinator
+        // writes markers only after all batches of the transaction are below the high watermarks. All these batches
+        // were therefore below the high watermarks in round `reading + 1`. If a batch was not yet below the high
+        // watermark in round `reading + 1`, the batch belongs to a later transaction.
         if log.firstReading(above: part.offsets.lowerBound) > reading + 1 { return true }
-        // The coordinator had started to write the markers of the caller's transaction by round `reading`. Find the
-        // first time after that round at which the coordinator was writing no markers for this producer. The caller's
-        // transaction had all its markers by then, so the next round of high watermarks covers these markers. If that
-        // round does not cover the marker of `part`, then `part` belongs to a later transaction.
+        // By round `reading`, the coordinator had started to write the markers of the reference transaction. Find the
+        // first later query at which the coordinator was writing no markers for this producer. At that time, all
+        // markers of the reference transaction had been written, so they are below the high watermarks of the next
+        // round. If the marker of `part` is not below the high watermark of that next round, `part` belongs to a later
+        // transaction.
         let next = (reading..<producersWithoutPendingMarkers.count).first {
             producersWithoutPendingMarkers[$0].contains(part.producerID)
         }
         return next.map { log.firstReading(above: part.markerOffset) > $0 + 1 } ?? false
     }
 
-    /// Raises the end offset of a partition that a transactional application consumes, so that the result includes the
-    /// consumed records.
+    /// Raises the end offset that was chosen for an input partition of a transactional application. The backup or
+    /// mirror then includes the records that the application has consumed.
     ///
     /// - Parameter offset: The consumer offset that the application has committed.
-    /// - Parameter reading: An index into the partition's `highWatermarks`, which were read at successive times. The
-    ///   selected high watermark limits the new end offset, because the application cannot have consumed beyond that
-    ///   high watermark.
+    /// - Parameter reading: An index into the partition's `highWatermarks`. The application cannot have consumed beyond
+    ///   the high watermark at this index, so this method raises the end offset at most to that high watermark.
     private mutating func includeInput(of log: Int, before offset: Offset, visibleIn reading: Int) {
         let end = min(offset, logs[log].highWatermarks[reading])
         extend(log, to: end)
@@ -201,9 +204,11 @@ package struct ConsistentCut {
         }
     }
 
-    /// Makes the end offsets include the transactional batches at `index`, if these batches were committed. Call this
-    /// method for batches whose transaction may already be included in another partition, so that the end offsets do
-    /// not split that transaction. Throws if the batches have no commit or abort marker yet.
+    /// Includes one transaction's batches in one partition in the result, if the transaction was committed. `index`
+    /// identifies the batches.
+    ///
+    /// Call this method if the result may already include the same transaction in another partition, because the result
+    /// must not split a transaction. Throws if the batches have no commit or abort marker yet.
     private mutating func require(_ index: PartIndex) throws(Undecided) {
         guard self[index].markerOffset != nil else { throw undecided(index) }
         includeIfCommitted(index)

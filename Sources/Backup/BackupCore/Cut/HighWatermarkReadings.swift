@@ -3,9 +3,8 @@ package import Model
 /// The input of one attempt to find a `ConsistentCut`, which is a set of end offsets that splits no transaction. The
 /// backup and the mirror both use this type.
 ///
-/// An attempt reads the high watermarks of all partitions several times. This type stores each reading. For each
-/// interval between two readings, it also stores the producers whose transaction coordinator was not writing commit or
-/// abort markers.
+/// An attempt reads the high watermarks of all partitions several times, and this type stores the results. It also
+/// stores which producers had no commit or abort marker in progress between two consecutive reads.
 package struct HighWatermarkReadings {
     /// The number of times that the high watermarks are read before each search for a `ConsistentCut`.
     package static let readingsPerSearch = 3

@@ -59,7 +59,7 @@ package struct LogCut: Hashable, Sendable {
     /// The offsets to restore, from the log start offset to the restore point's end offset. If the range ends inside a
     /// record batch, the whole batch is restored.
     package let offsets: Range<Offset>
-    /// A leader epoch that is at least as high as the leader epoch of every batch in `offsets`.
+    /// An upper bound for the leader epochs of the batches to restore.
     package let leaderEpoch: LeaderEpoch
     package let markers: [Marker]
 }

@@ -7,8 +7,8 @@ package import Model
 /// The timeline is part of the `BackupState`. A reader can therefore learn about earlier data losses without reading
 /// the earlier restore points.
 ///
-/// A backup chain is a full backup with its increments. The timeline of a new chain also includes the events of the
-/// older chains that still existed at the new chain's first restore point.
+/// A backup chain is a full backup with its incremental backups. When a new chain writes its first restore point, its
+/// timeline inherits the events of the older chains that still exist.
 package struct BackupTimeline: Equatable, Sendable {
     /// An event between two consecutive restore points.
     package struct Event: Equatable, Sendable {
@@ -37,9 +37,9 @@ package struct BackupTimeline: Equatable, Sendable {
         /// The number of the backup chain (a full backup and its increments) that contains the last restore point
         /// before the event.
         var chain: Int64
-        /// `before` and `after` are the times of the two restore points between which this timeline event happened. For
-        /// an outage of the backup or a correction of its clock, they are the wall-clock times before and after the
-        /// event.
+        /// The event happened between the times `before` and `after`. For most events, these are the times of two
+        /// restore points. For the events `outage` and `clockSetBack`, these are the readings of the backup's wall
+        /// clock before and after the event.
         package internal(set) var before: Timestamp
         package internal(set) var after: Timestamp
         /// The affected topic, or an empty name if the event does not belong to one topic.
@@ -49,7 +49,8 @@ package struct BackupTimeline: Equatable, Sendable {
         /// offset). If the event only advances log start offsets, as DeleteRecords does, the value is instead the
         /// number of removed offsets.
         package internal(set) var offsetCount: Int64 = 0
-        /// The sum of the end offsets that the affected partitions had before the event.
+        /// The sum of the end offsets of the partitions that this timeline event affects, as they were before the
+        /// event.
         var endOffsetSum: Int64 = 0
         /// The time at which retention would have deleted the lost records, or `.none` if no records are lost. After
         /// this time, the event no longer counts as a loss.

@@ -19,7 +19,7 @@ struct EarlierCopy: Equatable, Sendable {
 
     var offsetCount: Int64 { offsets.upperBound - offsets.lowerBound }
 
-    /// Returns true if this backup copy of the partition has an offset that lies in one of the ranges.
+    /// Returns true if this backup copy of the partition contains at least one of the offsets in `ranges`.
     func hasOffset(in ranges: [Range<Offset>]) -> Bool {
         ranges.map { $0.clamped(to: offsets) }.contains { range in
             !range.isEmpty && !gaps.contains { $0.clamped(to: range) == range }

@@ -17,10 +17,11 @@ struct KeySample: Equatable, Sendable {
         /// The producer ID of the sampled record while the record's transaction is open. The value is `.none` if the
         /// record is not part of an open transaction.
         var openProducer = ProducerID.none
-        /// True if the backup, while copying the partition again, has found a record with this key below `offset`.
+        /// True if the backup has found an older record with this key, below `offset`, while it copied the partition
+        /// again from the beginning.
         ///
-        /// Such an older record shows that compaction has not deleted the key. If the record at `offset` is missing,
-        /// the cause is therefore a data loss in the source cluster, and not an expired tombstone.
+        /// A tombstone for the key would have removed the older record too. If the older record exists but the record
+        /// at `offset` is missing, the source cluster has therefore lost data.
         var hasOlderRecord = false
     }
 
@@ -29,19 +30,19 @@ struct KeySample: Equatable, Sendable {
     /// The keys of the newest records that the backup has copied from the partition, in offset order. The list starts
     /// empty whenever the backup copies the partition again from the beginning.
     private(set) var newest: [Entry] = []
-    /// The record keys that the backup still expects to find while it copies the partition again from the start. These
-    /// keys were sampled when the backup copied the partition earlier. A key leaves this list once the backup has
-    /// copied a record with that key at or after the key's sampled offset.
+    /// The record keys that were sampled from an earlier backup copy of the partition, and that the current copy has
+    /// not found yet. A key counts as found once the backup copies a record with that key at or after the offset at
+    /// which the key was sampled.
     private(set) var expected: [Entry] = []
-    /// The time at which the previous backup copy of the partition last reached the end of the log. The keys in
-    /// `expected` were sampled from that copy. If they were sampled from several copies, the time refers to the oldest
-    /// copy.
+    /// The time at which the backup last reached the end of the log before it began to copy the partition again from
+    /// the start. If the copying restarts once more while `expected` still has keys, this time does not change.
     private var expectedSince = Timestamp.none
 
     init() {}
 
     /// Creates a new sample of record keys when the backup starts to copy a partition again from the beginning. The
-    /// backup expects to find the committed keys of the earlier sample again in the new copy.
+    /// backup expects the new copy to contain the keys in `earlier`, except for keys from transactions that were still
+    /// open.
     ///
     /// - Parameter earlier: The keys that were sampled from the previous copy.
     /// - Parameter readTime: The time at which the previous copy last reached the end of the log.
@@ -51,7 +52,7 @@ struct KeySample: Equatable, Sendable {
         expectedSince = earlier.expected.isEmpty ? readTime : earlier.expectedSince
     }
 
-    /// Updates the sample with the keys in the next copied batches.
+    /// Updates the sample of recently written keys with the records in `batches`, which the backup has just copied.
     mutating func add(_ batches: SharedBytes) {
         var sequence = RecordBatchSequence(batches)
         do throws(RecordBatchError) {
@@ -107,8 +108,9 @@ struct KeySample: Equatable, Sendable {
         }
     }
 
-    /// Clears `expected`, the sampled record keys that the backup looks for while it copies the partition again. Call
-    /// this method after `revealsRewind` has checked whether any of these keys is missing.
+    /// Clears `expected`, which is a sample of record keys from an earlier backup of the partition. The backup looks
+    /// for these keys when it copies the partition again. Call this method only after `revealsRewind` has checked
+    /// whether any of these keys is missing.
     mutating func endComparison() { (expected, expectedSince) = ([], .none) }
 }
 

@@ -51,7 +51,7 @@ package struct ObjectManifest: Equatable, Sendable {
     package var hasPoint: Bool { newestPointSequence == name.sequence }
 
     /// Encodes this manifest without the sizes and checksums of its chunks. The next backup object stores the result in
-    /// `previousCopy`, so that this manifest can be recovered if its own object is lost.
+    /// `previousCopy`. A reader uses that copy if the backup object that contains this manifest is lost.
     ///
     /// - Parameter unlisted: The backup object's chunks, if `ObjectCodec` has not added them to this manifest yet.
     func encodedCopy(adding unlisted: [LogChunk] = []) -> SharedBytes {

@@ -38,9 +38,11 @@ package struct ObjectName: Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// The keys of end pointers. An *end pointer* is a small object whose key names the object with the newest restore
-/// point of a backup chain, such as `backup-end-000001-000000000042`. If someone deletes the last objects of the chain,
-/// the end pointer reveals that these objects are missing (docs/design/backup.md).
+/// The keys of end pointers (docs/design/backup.md).
+///
+/// An *end pointer* is a small object with a key such as `backup-end-000001-000000000042`. The two numbers identify a
+/// backup chain and the object that holds the chain's newest restore point. If someone deletes the last objects of the
+/// chain, the end pointer reveals that these objects are missing.
 extension ObjectName {
     /// The key prefix of all end pointers. An end pointer is a small object that names a backup chain's newest restore
     /// point.

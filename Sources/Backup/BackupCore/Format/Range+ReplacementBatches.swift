@@ -6,8 +6,8 @@ internal import Records
 extension Range<Offset> {
     /// The number of offsets that one empty batch covers at most. A batch must cover fewer than 2^31 offsets.
     private static let batchOffsetsMax: Int64 = 1 << 30
-    /// The maximum number of lost offsets that one call of `replacementBatches` can cover with empty record batches.
-    /// The limit bounds the number of these batches.
+    /// The maximum number of offsets in a range that `replacementBatches` accepts. That method fills a range of lost
+    /// offsets with empty record batches, so this limit bounds the number of batches that it creates.
     private static let offsetsMax: Int64 = 1 << 44
 
     /// Returns the text that names these offsets in a message, such as "Offsets 3 to 5 of orders-0".

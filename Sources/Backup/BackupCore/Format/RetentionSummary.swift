@@ -47,7 +47,8 @@ struct RetentionSummary: Equatable, Sendable {
     }
 
     /// Determines how far apart the sampled batches are. The target distance is the number of offsets in the log
-    /// divided by this value. The actual distance can be smaller, but a summary has fewer than 20 samples.
+    /// divided by this value. Some samples can be closer together than the target. Even so, a summary always has fewer
+    /// than 20 samples.
     private static let spacingDivisor: Int64 = 8
 
     /// The sampled batches in offset order. Only the first sampled batch can be below the log start offset.
@@ -76,8 +77,8 @@ struct RetentionSummary: Equatable, Sendable {
 
     /// Updates the summary with the log's start offset and the topic's current retention limits.
     ///
-    /// Of the sampled batches that start at or below `logStart`, the summary keeps only the last batch. For both
-    /// `retention.ms` and `retention.bytes`, the summary keeps the highest limit that it has seen.
+    /// Removes the entries of `samples` that precede the last entry at or below `logStart`. Raises the stored
+    /// `retention.ms` and `retention.bytes` if the current limits are higher, but never lowers them.
     mutating func update(logStart: Offset, limits current: RetentionLimits?) {
         samples.removeFirst(samples.lastIndex { $0.baseOffset <= logStart } ?? 0)
         guard var raised = current else { return }
@@ -102,8 +103,8 @@ struct RetentionSummary: Equatable, Sendable {
         guard limits.expiry(ofRecordAt: newest).rawValue > now.rawValue + tolerance else {
             return nil
         }
-        // `samples` has the timestamps of only a few batches. The deleted records after the last sampled batch can have
-        // timestamps as late as `now`, so compute the expiry for a timestamp of at least `now`.
+        // `newest` comes from only a few sampled batches, so some deleted records may be newer than `newest`. Such a
+        // record may have been written just now. Therefore compute the expiry from `now`, unless `newest` is later.
         return limits.expiry(ofRecordAt: max(newest, now))
     }
 }

@@ -7,11 +7,13 @@ package struct UnreadPartition: Equatable, Sendable {
     /// The time of the last restore point for which the backup could read the partition, or `.none` if there is no such
     /// restore point.
     package let lastReadTime: Timestamp
-    /// The number of the backup chain that holds the last restore point for which the backup could read the partition,
-    /// or -1 if there is no such restore point.
+    /// The number of the backup chain that contains the restore point taken at `lastReadTime`, or -1 if there is no
+    /// such restore point.
     package let lastReadChain: Int64
-    /// True if no record had ever been written to the partition when the backup last reached the partition's leader,
-    /// and if the partition has had no leader since then.
+    /// True if both of these conditions hold:
+    ///
+    /// - When the backup last reached the partition's leader, the partition had never had a record.
+    /// - The partition has had no leader since then.
     package let wasEmpty: Bool
 }
 

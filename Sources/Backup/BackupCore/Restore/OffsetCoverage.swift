@@ -31,12 +31,13 @@ package struct OffsetCoverage: Sendable {
     /// state (a checkpoint).
     package mutating func skipObject() { (hasState, hasSkipped) = (false, true) }
 
-    /// Checks the next object of the backup chain. The first object that is passed to this method must store the whole
-    /// `BackupState` (a checkpoint). If the chain has objects before that checkpoint, the method assumes that these
-    /// earlier objects lack no offsets.
+    /// Checks the next object of the backup chain for missing offsets.
     ///
-    /// - Parameter chunks: The chunks whose record batches are validated. The method checks the offset ranges of all
-    ///   chunks in any case, because the manifest lists these ranges.
+    /// The first call must pass a checkpoint, which is an object that stores the whole `BackupState`. The objects
+    /// before that checkpoint are assumed to be complete.
+    ///
+    /// - Parameter chunks: The chunks (runs of record batches of one log) whose batches this method must validate. The
+    ///   offset ranges are checked for all chunks of the object, because the manifest lists these ranges.
     package mutating func check(_ manifest: ObjectManifest, chunks: [LogChunk]) throws(BackupError)
     {
         for chunk in chunks { try checkBatches(of: chunk, in: manifest.name) }

@@ -73,8 +73,9 @@ package struct RestorePlan: Sendable {
         for source in point.partitions {
             let (name, id) = (source.log.partition, source.log.topicID)
             let raised = Int64(max(source.cut.leaderEpoch.rawValue, 0)) + Int64(Self.epochIncrease)
-            // The restored partition starts in this leader epoch. The restore uses `epoch - 1` for the batches that it
-            // appends itself, such as transaction markers.
+            // `epoch` is the leader epoch in which the restored partition starts. Before the partition starts, the
+            // restore may append batches of its own, such as transaction markers. These batches get the preceding
+            // epoch, `epoch - 1`.
             let epoch = Int32(
                 clamping: attachedEpochs[name.topic].map { Int64($0.rawValue) + 1 } ?? raised)
             partitions.append(
@@ -87,14 +88,14 @@ package struct RestorePlan: Sendable {
         try addOffsetsTopic(replicationFactor: replicationFactor ?? Self.offsetsReplicationFactor)
     }
 
-    /// Returns the restored cluster's first leader epoch for an attached topic, which is a topic that keeps using its
-    /// remote segments in the source cluster's bucket. Returns nil if the epoch would be too close to the largest
-    /// possible epoch.
+    /// Returns the leader epoch with which an *attached* topic starts in the restored cluster. An attached topic keeps
+    /// using its remote segments in the source cluster's bucket. Returns nil if the epoch would be too close to the
+    /// largest possible epoch.
     ///
-    /// The result exceeds the epochs of all remote segments in the bucket, including the segments of a cluster that was
-    /// restored earlier. The result is the restore point's highest epoch plus a multiple of the large constant
-    /// `attachedEpochStep`. Further leader elections in the source cluster therefore do not change the result, and all
-    /// nodes compute the same epoch.
+    /// The new epoch must exceed the epochs of all remote segments in the bucket, including the segments that a
+    /// previously restored cluster has uploaded. This method therefore raises the restore point's highest epoch in
+    /// steps of `attachedEpochStep`. The steps are large, so all nodes compute the same epoch even if the source
+    /// cluster elects new leaders in the meantime.
     package static func firstEpoch(
         ofAttached partitions: [RestorePoint.Partition], lastStoredEpoch: LeaderEpoch
     ) -> LeaderEpoch? {

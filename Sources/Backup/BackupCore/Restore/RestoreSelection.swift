@@ -5,8 +5,8 @@ package import Model
 package struct ObjectDamage: Sendable {
     package let object: ObjectName
     package let error: BackupError
-    /// The logs that had batches in the unreadable part of the backup object, or nil if the object's manifest is
-    /// unknown.
+    /// The logs that had batches in the unreadable part of the backup object. The value is nil if the object's table of
+    /// contents (its manifest) is unavailable.
     let logs: Set<LogID>?
     /// The topics that had record batches in the unreadable part of the backup object, in ascending order. The value is
     /// nil if these topics are unknown.
@@ -85,9 +85,9 @@ package struct RestoreSelection: Sendable {
         let partition: RestorePoint.Partition
         /// The first offset that is neither restored nor known to be lost.
         var next: Offset
-        /// The index in `damages` at which to start searching for the damaged backup object that explains missing
-        /// offsets of this log. The objects at lower indexes cannot be the cause, because they precede the batches of
-        /// this log that were read last.
+        /// The number of entries at the start of `damages` that cannot have caused a gap after the offset `next`. These
+        /// damaged backup objects are older than the last batches that were read for this log. The search for the cause
+        /// of a gap therefore skips these entries.
         var damageCount = 0
 
         var end: Offset { partition.cut.offsets.upperBound }
@@ -128,9 +128,9 @@ package struct RestoreSelection: Sendable {
         _ chunks: [ObjectManifest.Chunk], of object: ObjectName, isLast: Bool
     ) throws(BackupError) -> [LostRange] {
         var lost: [LostRange] = []
-        // If offsets of a log turn out to be missing later, the first `earlierCount` entries of `damages` are ruled out
-        // as the cause. Do not rule out the current backup object, because it can have a corrupt chunk after its
-        // readable chunks.
+        // `earlierCount` is the number of entries in `damages` that belong to earlier backup objects. These objects
+        // cannot explain offsets that are missing after the chunks below. The current object can explain such offsets,
+        // because a corrupt chunk may follow its readable chunks.
         let earlierCount = damages.count - (damages.last?.object == object ? 1 : 0)
         for chunk in chunks where needs(chunk) {
             guard let log = logs[chunk.log] else { continue }

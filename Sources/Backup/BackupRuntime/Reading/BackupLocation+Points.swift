@@ -26,9 +26,11 @@ package struct ChainReport: Sendable {
 }
 
 extension BackupLocation {
-    /// Rebuilds the `BackupState` as of the backup object that has `manifest`. The method starts at the preceding
-    /// object that stores the whole state (a checkpoint), and applies the changes in each later manifest. The state can
-    /// sometimes be rebuilt although objects are damaged. The result then also describes the first damaged object.
+    /// Rebuilds the backup's state at the time of one backup object. `manifest` is the manifest of that object.
+    ///
+    /// The method starts at the nearest checkpoint, which is an object that stores the whole state. It then applies the
+    /// changes from the manifests of the following objects. If the method succeeds despite damaged objects, `damage`
+    /// describes the first damaged object.
     func state(
         after manifest: ObjectManifest, of chain: ChainListing,
         then: @escaping Completion<(state: BackupState, damage: ObjectDamage?)>
@@ -150,8 +152,8 @@ extension BackupLocation {
     /// `found`, and then reached `time` a second time. The backup cannot determine whether the clock was correct before
     /// or after it was set back, so the error names both candidate restore points.
     ///
-    /// - Parameter head: The manifest of the last backup object to consider. Each call examines the latest clock change
-    ///   up to this object, and calls the method again for the earlier clock changes.
+    /// - Parameter head: The manifest of the newest backup object to consider. The method starts with the last clock
+    ///   change up to this object, and checks the earlier clock changes recursively.
     private func checkClock(
         at time: Timestamp, selects found: LocatedPoint, upTo head: ObjectManifest,
         then: @escaping Completion<LocatedPoint>
@@ -188,9 +190,11 @@ extension BackupLocation {
             .naming(nearestPoint: firstPoint)
     }
 
-    /// Finds the newest backup object in `chain` that has a readable manifest and a sequence number below `end`, and
-    /// passes the manifest to `then`. The second argument of `then` is an error if the next object after that manifest
-    /// cannot be read, or if a request to the object store has failed.
+    /// Finds the newest readable manifest among the backup objects of `chain` with a sequence number below `end`.
+    ///
+    /// - Parameter then: Receives the manifest, or nil if none was found. If the search had to skip unreadable objects,
+    ///   `then` also receives the error of the oldest skipped object. If a request to the object store fails, `then`
+    ///   receives only that error.
     package func newestIntactManifest(
         of chain: ChainListing, before end: Int64 = .max,
         then: @escaping (ObjectManifest?, _ damage: BackupError?) -> Void
@@ -228,9 +232,10 @@ extension BackupLocation {
     /// this number of unreadable objects, it switches to a binary search.
     private static let linearStepsMax = 16
 
-    /// Finds the time of the newest restore point before the backup object `name`. The search ignores the restore
-    /// points that follow a missing object in their backup chain. If the chain of `name` has no suitable restore point,
-    /// the search continues in earlier chains. `then` receives `.none` if no restore point is found.
+    /// Finds the time of the newest restore point that was written before the backup object `name`. The search starts
+    /// in the backup chain (sequence of objects) that contains `name`, and continues in earlier chains. If an object is
+    /// missing from a chain, the later restore points of that chain are ignored. `then` receives `.none` if no restore
+    /// point is found.
     func nearestPoint(before name: ObjectName, then: @escaping Completion<Timestamp>) {
         func examine(_ chains: ArraySlice<ChainListing>) {
             guard let chain = chains.last else { return then(.success(.none)) }

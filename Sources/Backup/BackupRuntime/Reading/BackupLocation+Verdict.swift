@@ -4,8 +4,10 @@ internal import Ports
 internal import TextFormats
 
 extension RestoreVerdict {
-    /// Predicts the result of restoring `source`. Adds a warning if the backup chain has no end pointer, which is the
-    /// object that reveals whether the newest restore points have been removed.
+    /// Predicts the result of restoring `source`, and adds a warning if the backup chain has no end pointer.
+    ///
+    /// An end pointer is a small object that names the chain's newest restore point. Without that object, the restore
+    /// cannot detect that the newest restore points have been removed.
     package init(
         _ source: LocatedPoint, topics selection: Set<Identifier>? = nil, now: Timestamp? = nil
     ) {
@@ -20,8 +22,8 @@ extension RestoreVerdict {
 
 extension BackupLocation {
     /// Predicts the result of restoring all topics of a restore point, including the records that would be lost. The
-    /// backup and restore commands all use this method so that they report the same result, except for the restore of
-    /// individual topics (docs/design/backup.md).
+    /// backup and restore commands share this method, so that they report the same result. A restore of individual
+    /// topics does not use this method (docs/design/backup.md).
     ///
     /// - Parameters:
     ///   - readsRecords: Whether to read all records of the restore point. If the value is false, the result does not

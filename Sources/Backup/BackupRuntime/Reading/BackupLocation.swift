@@ -15,8 +15,9 @@ package struct ChainListing: Sendable {
     package fileprivate(set) var sizes: [Int64: Int64] = [:]
     /// The first backup object that is missing although later objects exist.
     package fileprivate(set) var missingObject: ObjectName?
-    /// The objects that the backup chain's end pointers name, in ascending order. An end pointer (`backup-end-*`) names
-    /// the object that had the newest restore point when the pointer was written.
+    /// The backup objects to which the end pointers of this backup chain refer, in ascending order. An end pointer is a
+    /// separate object (`backup-end-*`) that records which backup object contained the newest restore point when the
+    /// pointer was written.
     fileprivate(set) var endPointers: [ObjectName] = []
 
     package var lastSequence: Int64 { sequences.last ?? -1 }
@@ -61,7 +62,8 @@ package struct BackupLocation: Sendable {
 
     /// The maximum number of attempts of a request. The delays between the attempts add up to about 25 seconds.
     private static let attemptsMax = 10
-    /// The size of the first read of a backup object, which covers most manifests and all small objects.
+    /// The number of bytes that the first read of a backup object requests. This size is enough to read most manifests,
+    /// or a whole small object, with one request.
     private static let firstReadBytes: Int64 = 128 << 10
     /// The size limit of a read of several chunks. The allocator maps new memory for each buffer of 4 MiB or more,
     /// which costs a page fault for each page.

@@ -43,8 +43,8 @@ package final class ObjectScan {
     /// A predicate that receives a range of offsets that is lost because of a damaged backup object. The predicate
     /// returns true if the scan may continue without these offsets.
     package var acceptsLoss: (LostRange) -> Bool = { _ in false }
-    /// The state of the check that the backup objects cover all offsets. The check includes all objects that the scan
-    /// has returned so far.
+    /// The check that the backup contains all offsets of every restore point. So far, the check has seen the backup
+    /// objects that this scan has returned.
     private(set) var coverage = OffsetCoverage()
     private(set) var damages: [ObjectDamage] = []
     private let range: Range<Int64>

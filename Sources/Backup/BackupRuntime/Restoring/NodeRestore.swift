@@ -24,8 +24,8 @@ package final class NodeRestore {
     /// The number of bytes that are read between two updates of the progress file. A resumed restore repeats at most
     /// this much work.
     package var checkpointBytes: Int64 = 1 << 30
-    /// A predicate that returns true if the restore may continue although these offsets are lost because of damaged
-    /// backup objects.
+    /// Called with a range of offsets that cannot be restored because backup objects are damaged. Returns true if the
+    /// restore may continue without these offsets.
     package var acceptsLoss: (LostRange) -> Bool = { _ in false }
     /// The partitions that this node stores.
     package let partitions: [RestorePlan.Partition]
@@ -80,9 +80,9 @@ package final class NodeRestore {
             if let log = stored.logs[name], log.id == partition.source?.id {
                 progress.logs[name] = log
             } else if let id = partition.source?.id, id < stored.nextLogID {
-                // An earlier run of the restore saved its progress. The backup already contained this partition's log
-                // at that time, but the earlier run did not restore the log to this node. Any backup object may contain
-                // batches of the log, so start again at the first object.
+                // The saved progress comes from an earlier run, which did not restore this partition to this node. The
+                // backup objects that the earlier run has already read may contain batches of this partition. Start
+                // again at the first object, so that these batches are restored.
                 progress.nextSequence = 0
             }
         }

@@ -83,15 +83,18 @@ package final class BackupService {
 
     // MARK: Resuming
 
-    /// The result of examining the existing backup chains, from the newest chain backward.
+    /// The information that the service collects in order to resume an existing backup. The service examines the backup
+    /// chains from the newest to the oldest.
     private struct Resumption {
         var sessions: [BackupSession] = []
         var clusterID: String?
         var damage: ObjectDamage?
     }
 
-    /// Resumes writing the last backup chain in `chains`. If that chain has no restore point yet, this method also
-    /// resumes the preceding chain. The method resumes neither a damaged chain nor any chain before a damaged chain.
+    /// Resumes writing the last backup chain in `chains`. A chain is a full backup and the increments that follow it.
+    /// If the last chain has no restore point yet, this method also resumes the preceding chain.
+    ///
+    /// If a chain is damaged, the method does not resume that chain or any older chain.
     private func resume(_ chains: ArraySlice<ChainListing>, _ earlier: Resumption) {
         guard let chain = chains.last, context.newestPoint == nil else { return start(earlier) }
         var found = earlier
@@ -224,8 +227,9 @@ package final class BackupService {
         case .failed(let error):
             context.onEvent(.retrying(BackupError("The backup cannot be verified. \(error)")))
         case .damaged(let name, let error):
-            // Keep writing a damaged backup chain that has restore points until the new chain has its first restore
-            // point. The damaged chain can still restore all records that are not in the damaged object.
+            // A new backup chain will replace the damaged chain. If the damaged chain has restore points, keep writing
+            // to it until the new chain has a restore point too. The damaged chain can still restore all records
+            // outside the damaged object.
             if !writer.hasPoint { stopChain(name.chain) }
             report(error, at: name) { [self] in
                 let time = max(nextChainReplacementTime, location.loop.now)

@@ -168,9 +168,13 @@ final class ChainWriter {
         }
     }
 
-    /// Fetches every readable log up to its high watermark, and then tries to take a restore point. The method
-    /// schedules a retry instead if the caller passes an earlier error as `failure`. It also schedules a retry if a
-    /// partition is unreadable and the backup must still wait for that partition.
+    /// Fetches every readable log up to its high watermark, and then tries to create a restore point (a consistent
+    /// state to which the backup can be restored).
+    ///
+    /// In two cases, the method creates no restore point and schedules a retry after the fetches:
+    ///
+    /// - The caller has passed the error of an earlier step as `failure`.
+    /// - A partition is unreadable, and the backup may not leave that partition out yet.
     private func copy(pass: Int, startTime: Timestamp, failure: BackupError?) {
         let start = loop.now
         inheritTimeline()

@@ -324,8 +324,9 @@ extension SourceCluster {
                 }
                 return false
             }.compactMap { patterns[$0] }
-            // Cache the list of hidden topics only if no request has failed. The list is derived from the ACLs, which
-            // may be missing after a failure. The list is then computed again the next time the settings are read.
+            // `hidden` lists the topics that the backup is not authorized to describe. The list is derived from the
+            // ACLs, which may be missing if a request has failed. Therefore cache the list only if all requests have
+            // succeeded. Otherwise the next read of the settings computes the list again.
             if metadata != nil, reading.failure == nil { hiddenTopics = (loop.now, hidden) }
             finish(hidden)
         }

@@ -35,8 +35,8 @@ extension SourceCluster {
                 let ends = results.values.filter { $0.value.errorCode == .none }
                     .mapValues { Offset($0.highWatermark) }
                 let empty = led.filter { ends[$0] == .zero }
-                // A leader that throttles this client responds early although nothing has changed. Stop polling in that
-                // case, to avoid a busy loop.
+                // If the leader throttles this client, the fetch returns early although no partition has new records.
+                // Stop polling in that case, to avoid a busy loop.
                 guard onResponse(ends), empty.count < led.count || loop.now - start >= wait / 2
                 else { return }
                 watch(empty, in: topology, until: deadline, onResponse: onResponse)

@@ -26,7 +26,7 @@ package final class SourceCluster {
     /// The size limit of one Fetch response. For a larger buffer, the allocator would map new memory each time, which
     /// costs CPU time.
     private static let responseBytesMax = 3 << 20
-    /// The errors with which a leader rejects a fetch of records that it should have. Apache Kafka returns
+    /// The error codes that a leader returns if it cannot read records that belong to its log. Apache Kafka returns
     /// `UNKNOWN_SERVER_ERROR` for a missing remote segment.
     private static let unreadableCodes: [ErrorCode] = [
         .kafkaStorageError, .corruptMessage, .unknownServerError,
@@ -119,12 +119,15 @@ package final class SourceCluster {
         untriedBrokers = untriedBrokers.isEmpty ? knownBrokers : Array(untriedBrokers.dropFirst())
     }
 
-    /// Succeeds if every broker reports the same topics and partition leaders as `expected`. The method ignores the
-    /// brokers that have not responded for `failureTimeout`, and passes these brokers to `then`.
+    /// Checks that every broker reports the same topics and partition leaders as `expected`. The check ignores the
+    /// brokers that have not responded for `failureTimeout`. On success, `then` receives the IDs of these ignored
+    /// brokers.
     ///
-    /// If a partition had a new leader, at least the new leader would report metadata that differs from `expected`.
-    /// Success therefore proves that the leaders in `expected` were current until this call. Success also proves that
-    /// `expected` contains every partition that has records and matches the topic filter.
+    /// A successful check proves two facts:
+    ///
+    /// - The leaders in `expected` were current until this call, because a new leader would have reported different
+    ///   metadata.
+    /// - `expected` contains every partition that has records and matches the topic filter.
     package func confirm(_ expected: ClusterTopology, then: @escaping Completion<[BrokerID]>) {
         gather(expected.brokers, { topology(from: .node($0), then: $1) }) { [self] all in
             let exempt = expected.brokers.filter(isUnresponsive)
@@ -191,10 +194,11 @@ package final class SourceCluster {
         return groups.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
     }
 
-    /// Lists the high watermarks or the log start offsets of partitions that have a leader.
+    /// Sends ListOffsets requests for the partitions that have a leader. `spec` selects the offset to return, such as
+    /// `earliest` or `latest`.
     ///
-    /// - Parameter replicaID: The request's replica ID. With -1, as a consumer sends it, `latest` returns the high
-    ///   watermark. With any broker ID, `latest` returns the log end offset.
+    /// - Parameter replicaID: The request's replica ID. With the consumers' ID -1, `latest` returns the high watermark.
+    ///   With any broker ID, `latest` returns the log end offset.
     /// - Parameter isReadCommitted: True if `latest` must return the last stable offset.
     package func offsets(
         _ spec: OffsetSpec, of partitions: [TopicPartition], in topology: ClusterTopology,

@@ -148,7 +148,7 @@ struct MetadataCache: Sendable {
     /// Returns true if a metadata request should be sent now.
     func isRefreshDue(now: Instant) -> Bool { now >= nextRefresh }
 
-    /// True if a metadata refresh is pending or in flight, and its response has not arrived yet.
+    /// True if a metadata request is scheduled or in flight.
     var isAwaitingRefresh: Bool {
         if case .idle = refresh { false } else { true }
     }

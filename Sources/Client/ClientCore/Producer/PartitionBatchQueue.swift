@@ -231,8 +231,8 @@ final class PartitionBatchQueue {
         for half in batch.splitInHalf() { reenqueue(half) }
     }
 
-    /// Requests a producer epoch bump, which restarts the sequence numbers at 0. The bump is needed if the broker has
-    /// rejected a batch because it has no state for the sequence numbers before that batch.
+    /// Requests a producer epoch bump, which restarts the sequence numbers at 0. The bump is needed when the broker
+    /// does not know the producer's earlier sequence numbers, and has rejected a batch for that reason.
     func requestEpochBump(_ bump: EpochBump) { pendingEpochBump = bump }
 
     /// Bumps the producer epoch if a bump was requested and the batches that the bump waits for have completed. Queued

@@ -57,8 +57,8 @@ public final class CompactedTopic {
     private var readCount = 0
     private var partitionCount = 0
     private var isCheckScheduled = false
-    /// The error message if the topic was recreated or truncated, so that the state that the service has built from its
-    /// records is permanently invalid. Nil otherwise.
+    /// The error message if the topic was recreated or truncated, and nil otherwise. After either event, any state that
+    /// the caller has built from the topic's records is permanently invalid.
     private var invalidation: String?
     private var isClosed = false
 

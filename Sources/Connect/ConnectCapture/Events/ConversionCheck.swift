@@ -31,10 +31,11 @@ package struct ConversionCheck {
     /// fields.
     private var columns: [(field: EventField, position: Int, reference: Reference)] = []
 
-    /// Creates the check for the columns of `table`.
+    /// Creates the check that the connector converts the column values of `table` correctly.
     ///
-    /// - Parameter reference: Returns the SQL expression that computes a field's value as a plain number, or nil if the
-    ///   field's type is not checked.
+    /// - Parameter reference: A function that returns the SQL expression for a field's expected value. The expression
+    ///   yields a number, such as the days since 1970 for a date. The function returns nil if fields of that type are
+    ///   not checked.
     package init(_ table: EventTable, reference: (EventField) -> Reference?) {
         self.table = table
         for (position, field) in (table.valueFields + table.keyFields).enumerated()
@@ -44,14 +45,16 @@ package struct ConversionCheck {
         }
     }
 
-    /// The SQL expressions that compute the reference numbers for this check. The query that reads the table must
-    /// select these expressions in addition to the table's columns.
+    /// The SQL expressions that make the database return each checked column as a plain number. The check compares
+    /// these numbers with the connector's converted values. The query that reads the table must select these
+    /// expressions in addition to the table's columns.
     package var expressions: [String] { columns.map(\.reference.sql) }
 
-    /// Checks that the values of `row` were converted for the change event without loss. Compares each converted value
-    /// with a reference number that the database has computed from the same column, and reports each mismatch.
+    /// Checks that the values of `row` were converted for the change event without loss. The database has also returned
+    /// each checked column as a plain number, such as the days since 1970 for a date. This method compares each
+    /// converted value with that number, and reports each mismatch.
     ///
-    /// - Parameter references: The reference numbers, which are the results of `expressions` for the row.
+    /// - Parameter references: The plain numbers, which are the results of the SQL `expressions` for the row.
     package func compare(_ row: EventRow, with references: [String?]) {
         for ((field, position, reference), text) in zip(columns, references) {
             let value =

@@ -55,8 +55,8 @@ package final class EventTable {
         }
     }
 
-    /// Reports that a change event lacks the real value of a column. After this report, the verification that compares
-    /// the table with its topic no longer declares that the two match.
+    /// Reports that the connector could not put a column's database value into a change event. From then on, a
+    /// comparison of the table with its topic can no longer report that the two match.
     package func reportLostValue(_ cause: () -> String) {
         warnings.onLostValue?(name.description, cause)
     }
@@ -72,8 +72,9 @@ package final class EventTable {
         try buildSchemas()
     }
 
-    /// A row with arbitrary values. The comparison of a table with its topic needs to pass one row of the table through
-    /// the connector's transforms. If the table is empty, the comparison uses this row instead.
+    /// A row with arbitrary values, which stands in for a real row if the table is empty. Before a table is compared
+    /// with its topic, one row is passed through the connector's transforms to find out how the Kafka records store a
+    /// row.
     package var sampleRow: EventRow {
         EventRow(
             key: keyFields.map { Self.sampleValue(of: $0.schema) },

@@ -96,11 +96,14 @@ package final class CheckRequester {
 
     func snapshotCompleted() { checks.withState { $0.tracker.requestChecksAfterSnapshot() } }
 
-    /// Runs at the end of each batch of source records. This method serializes the tables' verification state
-    /// (`TableCheckTracker`) into `stored`. If a user has chosen to clear the warnings about lost changes, this method
-    /// also clears these warnings.
+    /// Serializes the tables' verification state (`TableCheckTracker`) into `stored`. The task calls this method at the
+    /// end of each batch of source records.
     ///
-    /// - Returns: True if a verification thread is waiting for the task to produce its next source offset.
+    /// If a user has asked for it, this method also clears the warnings about database changes that are missing from
+    /// the topics.
+    ///
+    /// - Returns: True if the task should commit its source offset now, because a thread that compares a table with its
+    ///   topic is waiting for that offset.
     package func finishBatch(snapshots: [SnapshotRequest]) -> Bool {
         if checks.withState({ exchange(&$0.isClearingRequested, with: false) }) {
             LossWarnings.clear(warnings, checks: checks)

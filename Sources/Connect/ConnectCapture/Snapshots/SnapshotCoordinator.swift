@@ -1,7 +1,7 @@
 package import ConnectAPI
 internal import ConnectDatabase
 
-/// The outcome of one attempt of a capture task to read from the database.
+/// The outcome of one attempt to read from the database in a change data capture (CDC) task.
 package enum CaptureStep {
     /// The session has processed a message of the database's log or a snapshot row. `bytes` is its size.
     case handled(bytes: Int)
@@ -65,8 +65,9 @@ package protocol SnapshotSource: AnyObject {
     /// Determines the tables that the snapshot will read, and returns the estimated row count of each table.
     func listTables(for request: SnapshotRequest) throws -> [Int64]
     func beginPart(of request: SnapshotRequest, at position: Position) throws -> SnapshotAttempt
-    /// Returns whether the task may write the rows of the latest snapshot query, given that the change stream has
-    /// reached `position`.
+    /// Returns whether the task may now write the rows of the latest snapshot query. The rows must wait until the
+    /// change stream has delivered all transactions that the query has seen. `position` is the current position of the
+    /// change stream.
     func readiness(at position: inout Position) -> SnapshotReadiness
     /// Closes the connections of the current snapshot, which ends their transactions.
     func closeConnections()

@@ -153,11 +153,11 @@ final class BinlogSession {
         let existing = try catalog.tables { _ in true }.map(\.name)
         let captured = try existing.filter(settings.captures)
         decoder.cascades = try check.cascadingKeys(captured: captured)
-        // Update each table's fingerprint. When a fingerprint changes, the table is compared with its topic.
+        // Update each table's fingerprint, which summarizes the table's cascading foreign keys. When a fingerprint
+        // changes, the table is compared with its topic. The comparison is needed because the binlog has no events for
+        // the rows that a cascade changes, and a new foreign key may have changed rows before the task noticed the key.
         //
-        // The fingerprint covers the cascading foreign keys, because the binlog has no events for the rows that a
-        // cascade changes. A new foreign key may have changed rows before the task noticed the key. The fingerprint
-        // omits the table's definition, because the task sees every DDL statement in the binlog.
+        // The fingerprint omits the table's definition, because the task sees every DDL statement in the binlog.
         checks.update(
             to: captured.map {
                 ($0, .init(definition: "", logging: decoder.cascades.fingerprint(of: $0)))
@@ -188,9 +188,9 @@ final class BinlogSession {
                     + "could not see a captured table before, the table's earlier rows have no "
                     + "events. Run martlet connect verify.")
         }
-        // A change of the database user's privileges can make more tables visible. The task can identify these tables
-        // only if its schema history is complete, so it takes no snapshot otherwise. The background comparison of each
-        // table with its topic will then find the missing rows.
+        // A change of the database user's privileges can make more tables visible. The task needs a complete schema
+        // history to identify these tables. If the history is incomplete, take no snapshot. The background comparison
+        // of each table with its topic will find the missing rows instead.
         guard position.scope.hasCompleteHistory else { return }
         if !position.snapshots.contains(SnapshotRequest(.initial)) {
             position.snapshots.append(CaptureScope.snapshot(of: revealed))

@@ -38,8 +38,8 @@ final class BinlogSnapshots: SnapshotSource {
     /// in the binlog stream shortly before queries can see that transaction.
     func isStreamVisible(at position: BinlogPosition) throws -> Bool {
         // Return false while the task is in the middle of a binlog transaction. The task has already emitted some of
-        // the transaction's change events, but `position` does not include the transaction yet. The code below would
-        // therefore not check whether queries can see this transaction.
+        // that transaction's change events, so queries must be able to see the transaction. This method cannot check
+        // that, because `position` does not include the transaction yet.
         guard !decoder.isInTransaction else { return false }
         guard catalog.isMariaDB else {
             return try isCommitted(position) ?? catalog.unfinishedCommits().isEmpty
@@ -49,7 +49,8 @@ final class BinlogSnapshots: SnapshotSource {
         return decoder.lastCommit ?? visible <= visible
     }
 
-    /// Returns whether MySQL has committed all streamed transactions, or nil if the server assigns no GTIDs.
+    /// Returns true if MySQL has committed every transaction that the task has read from the binlog up to `position`.
+    /// Returns nil if the server assigns no GTIDs.
     private func isCommitted(_ position: BinlogPosition) throws -> Bool? {
         guard let streamed = position.gtids, let committed = try catalog.binlogStatus().gtids else {
             return nil

@@ -130,11 +130,12 @@ struct TableDefinition: Equatable {
         }
     }
 
-    /// The columns by which a snapshot can order the rows and resume, or an empty array if the key does not allow that.
+    /// The key columns by which a snapshot sorts the table's rows, so that the snapshot can resume after a given key.
+    /// The array is empty if the table's key is not suitable for that purpose.
     ///
-    /// A query that resumes at a key would skip rows if the server sorted the keys differently from how it compares
-    /// them. The server compares whole values, but sorts by only the first `max_sort_length` bytes of their collation
-    /// weights.
+    /// A key with long values is not suitable. The database server compares whole values, but sorts by only the first
+    /// `max_sort_length` bytes of each value's collation weights. The comparison and the sort order could then
+    /// disagree, and a resumed snapshot would skip rows.
     var orderingKey: [String] {
         let lengths = key.compactMap { name in
             self[name].flatMap { $0.isOptional ? nil : $0.sortedLength }

@@ -81,7 +81,8 @@ final class PostgresSnapshots: SnapshotSource {
         try beginPart(of: request, exported: nil)
     }
 
-    /// Starts to read the next group of snapshot rows in a new transaction.
+    /// Begins a new transaction, and starts to read the next part of a table snapshot in it. A part is either all
+    /// remaining rows, or one chunk of an incremental snapshot.
     ///
     /// - Parameter exported: The snapshot that PostgreSQL exported for a new replication slot, and the LSN at which the
     ///   slot's stream starts.

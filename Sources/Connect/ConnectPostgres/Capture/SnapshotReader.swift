@@ -31,12 +31,12 @@ final class SnapshotReader: SnapshotPart {
 
     /// How many rows the reader reads from a table. The reader sorts the rows by key only if the limit is `.chunk`.
     enum Limit {
-        /// At most the configured chunk size, if the snapshot is incremental and the table has a key. Otherwise all
-        /// rows.
+        /// The reader reads at most the configured chunk size if the snapshot is incremental and the table has a key.
+        /// Otherwise the reader reads all rows.
         case chunk
         case rows(Int)
-        /// All rows, for comparing the table with its topic. The reader also checks that the connector converts the
-        /// column values correctly (`ConversionCheck`).
+        /// The reader reads all rows, so that the table can be compared with its topic. The reader also checks that the
+        /// connector converts the column values correctly (`ConversionCheck`).
         case wholeTable
     }
 

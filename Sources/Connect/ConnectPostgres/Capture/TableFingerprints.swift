@@ -8,10 +8,10 @@ internal import SQLClient
 /// and `storage`.
 ///
 /// `definition` detects changes to the definition of the table or of its partitions. It consists of the row versions
-/// (`xmin`) of the catalog rows that define them or add them to the publication. A row version reveals even a change
-/// that was later reverted. The query reads the table's row in `pg_type`, because that row changes when the table is
-/// renamed. The row in `pg_class` is unsuitable, because it also changes with `GRANT` and with storage parameters,
-/// which cannot affect change events.
+/// (`xmin`) of the catalog rows that define the table and its partitions or add them to the publication. A row version
+/// reveals even a change that was later reverted. To detect a rename, the query reads the table's row in `pg_type`. The
+/// row in `pg_class` is unsuitable, because it also changes with `GRANT` and with storage parameters, which cannot
+/// affect change events.
 ///
 /// `logging` changes only if the stream may have omitted changes to the table's rows. It consists of the table's OID
 /// and of the catalog rows that add the table to the publication. It does not cover a temporary rename of the table.
@@ -22,9 +22,9 @@ internal import SQLClient
 /// `CLUSTER` do not. `storage` is omitted if the publication lists the table by name, because PostgreSQL then rejects
 /// `SET UNLOGGED`.
 ///
-/// The fingerprint also shows whether a transaction is still open that was writing to the table when the table was
-/// added to the publication. PostgreSQL does not wait for such a transaction, and the stream omits the transaction's
-/// earlier changes. The table is therefore compared with its topic again after the transaction has ended.
+/// A table can be added to the publication while a transaction is writing to the table. The stream then omits the
+/// changes that the transaction has already made. The fingerprint therefore also shows whether such a transaction is
+/// still open. After the transaction has ended, the table is compared with its topic again.
 struct TableFingerprints {
     private struct Versions {
         /// The row versions (`xmin`) of the system catalog rows that define the table.
@@ -34,8 +34,9 @@ struct TableFingerprints {
         /// The number of the table's rows that have been inserted, updated or deleted, according to PostgreSQL's
         /// statistics.
         let writes: String
-        /// The OID of the table's TOAST table. A changed OID shows that the table may have been unlogged for a while.
-        /// The value is nil if the table has no TOAST table or cannot become unlogged.
+        /// The OID of the table's TOAST table. `ALTER TABLE ... SET UNLOGGED` rewrites the table and creates a new
+        /// TOAST table. A changed OID therefore means that the table may have been unlogged for a while, so that change
+        /// events may be lost. The value is nil if the table has no TOAST table or cannot become unlogged.
         let toastTable: String?
     }
 
@@ -61,9 +62,9 @@ struct TableFingerprints {
             .map { table in
                 let members = table.isPartitioned ? trees[table.rootID] ?? [] : [table]
                 let definition = members.map { versions[$0.id]?.definition ?? "" }
-                // The replication stream may omit the writes to some tables or partitions. Only the write counts in the
-                // server's statistics reveal these writes. Include the counts in the table's fingerprint, which is the
-                // value that the connector watches to detect changes.
+                // The replication stream may omit the changes to some tables or partitions. To detect such changes
+                // anyway, take the number of writes from PostgreSQL's statistics, and add that number to the table's
+                // fingerprint. The connector notices when a fingerprint changes.
                 let omitted = members.filter { !coverage.isStreamed($0) }.map {
                     versions[$0.id]?.writes ?? ""
                 }
@@ -78,7 +79,8 @@ struct TableFingerprints {
             }
     }
 
-    /// Returns the catalog row versions and the other inputs of each table's fingerprint, keyed by the table's OID.
+    /// Include the version (`xmin`) of the `pg_depend` row that links the table to its schema. This version makes the
+    /// table's fingerprint change when the table moves out of a published schema, even if the table later moves back.
     private func readVersions() throws -> [UInt32: Versions] {
         let hasFilters = catalog.connection.serverVersion >= 150_000
         // Include the row version of `pg_depend`, so that the fingerprint changes when a table moves out of a published

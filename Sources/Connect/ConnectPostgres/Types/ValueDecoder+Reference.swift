@@ -15,8 +15,9 @@ extension ValueDecoder {
         func ifFinite(_ sql: String) -> String { "CASE WHEN isfinite(\(column)) THEN \(sql) END" }
         let inUTC = "(\(column) AT TIME ZONE 'UTC')"
         switch self {
-        // This case omits `numeric` columns with decimal.handling.mode=double, which use the `float64` decoder.
-        // `ConversionCheck` does not need to verify that decoder, because the decoder only parses PostgreSQL's text.
+        // With decimal.handling.mode=double, a `numeric` column uses the `float64` decoder instead of these three
+        // decoders. The `float64` decoder only parses PostgreSQL's text, so `ConversionCheck` does not need to verify
+        // it.
         case .decimal, .variableScaleDecimal, .decimalText:
             return (.number, "CASE WHEN \(column)::text !~ '[NI]' THEN \(column) END")
         case .money: return (.number, "\(column)::numeric")

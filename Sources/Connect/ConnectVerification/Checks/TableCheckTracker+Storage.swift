@@ -56,12 +56,12 @@ extension TableCheckTracker {
     /// Returns the verification state of the tables as JSON text, which the connector stores in its Kafka Connect
     /// source offset.
     ///
-    /// Each table has an entry of the form `DIGESTS:CHECK_TIME:DIFFERING_ROWS:FLAGS`. `DIGESTS` joins these parts, and
-    /// omits any part that is unknown:
+    /// Each table has an entry of the form `DIGESTS:CHECK_TIME:DIFFERING_ROWS:FLAGS`. `DIGESTS` is the concatenation of
+    /// the following parts, each of which is omitted if its value is unknown:
     ///
-    /// - `definition/logging/storage`: the digests of these three fields of the table's `Fingerprint`.
-    /// - `.topicName.topicID`: the digests of the topic's name and ID.
-    /// - `.e`: present only if records of the topic have expired.
+    /// - `<definition>/<logging>/<storage>`: the digests of these three fields of the table's `Fingerprint`.
+    /// - `.<topic name>.<topic ID>`: the digests of the topic's name and ID.
+    /// - The literal text `.e`, if records of the topic have expired.
     package func stored(settingsDigest: String) -> String {
         // Serialize the tables that have a warning first, because the size limit may drop the last tables of the list.
         // If a table with a warning were dropped, a restarted task could not rediscover the cause of the warning.
@@ -99,8 +99,8 @@ extension TableCheckTracker {
                 .failed, "The offset's member \(offsetKey) is \(error).",
                 remedy: "Remove the member from the offset.")
         }
-        // Store the state with an empty digest of the connector settings. The task then assumes that its settings have
-        // changed, and compares all verified tables with their topics again.
+        // Store the state with an empty hash of the connector settings, so that the task assumes that its settings have
+        // changed. The task then repeats the comparison of table and topic for each table that it had already verified.
         let tracker = TableCheckTracker(stored: json, settingsDigest: "")
         var result = offset
         result[offsetKey] = .string(tracker.stored(settingsDigest: ""))

@@ -17,7 +17,7 @@ extension TableCheckTracker {
     /// The connector stores one description for each captured table in its Kafka Connect source offset.
     struct TopicDigest: Equatable, Sendable {
         var name: String
-        /// The digest of the topic's ID, or an empty string if the topic does not exist.
+        /// A short hash of the topic's ID, or an empty string if the topic does not exist.
         var id = ""
         var hasExpiredRecords = false
     }
@@ -26,7 +26,7 @@ extension TableCheckTracker {
     /// stores them for every captured table in one Kafka Connect source offset, whose size is limited.
     private static let topicDigestLengths = (name: 7, id: 5)
 
-    /// True if the topic of at least one captured table has been recorded.
+    /// True if this tracker knows the topic of at least one captured table.
     package var hasTopics: Bool { entries.values.contains { $0.topic != nil } }
 
     /// Returns the topics among `names` that are recorded as the topic of a captured table.
@@ -35,9 +35,10 @@ extension TableCheckTracker {
         return names.filter { known.contains(Self.digest(ofTopic: $0, state: nil).name) }
     }
 
-    /// Assumes that a table's events go to the topic `name`, unless the table's topic is already known. `name` is the
-    /// topic name before the connector's transforms. With this assumption, the task can detect a deletion of the topic
-    /// even before the first comparison of the table with its topic.
+    /// Records `name` as the presumed topic of a table, unless the table already has a recorded topic. The task can
+    /// then detect a deletion of the topic even before it has first compared the table with the topic.
+    ///
+    /// - Parameter name: The topic name before the connector's transforms are applied.
     package mutating func assumeTopic(_ name: String, of table: String) {
         if entries[table]?.topic == nil { recordTopic(name, state: nil, of: table) }
     }
@@ -71,8 +72,9 @@ extension TableCheckTracker {
         entries[table]?.topic = current
         version += 1
         guard let known = entry.topic, known.name == current.name else { return }
-        // A changed topic ID means that records were lost only if the topic existed before. If the topic did not exist,
-        // the table was empty, and the table's first event has just created the topic.
+        // A changed topic ID means that records were lost, unless the previous ID is empty. An empty ID means that the
+        // topic did not exist because the table was empty. In that case, the table's first event has just created the
+        // topic.
         if current.id != known.id, !known.id.isEmpty {
             recordLostEvents(in: table, because: "The table's topic was deleted or recreated")
         } else if current.hasExpiredRecords, entry.outcome == .equal {

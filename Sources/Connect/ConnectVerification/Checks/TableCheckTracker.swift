@@ -17,21 +17,22 @@ package struct TableCheckTracker: Sendable {
         case failed(String)
     }
 
-    /// A token that records when the comparison of a table with its topic began. The token holds the sequence number of
-    /// the latest request for a comparison at that time. The comparison satisfies only the requests up to that number.
+    /// A token that identifies which requests a comparison of a table with its topic satisfies. Requests for a
+    /// comparison are numbered. The token holds the number of the last request that was made before the comparison
+    /// began. Any later request needs another comparison.
     package struct ComparisonToken: Equatable, Sendable {
         fileprivate let sequence: Int
 
-        /// The token to pass when recording a provisional result of comparing a table with its topic. The result
-        /// appears in the table's status, but the request to compare the table stays pending.
+        /// The token for a provisional result of comparing a table with its topic. A result that is recorded with this
+        /// token appears in the table's status, but the table still counts as waiting for a comparison.
         package static let intermediate = ComparisonToken(sequence: -1)
     }
 
     /// The strings with which the connector detects changes to a captured table's definition, or to the way in which
     /// the database logs the table's changes. If any string changes, the table must be compared with its topic again.
     package struct Fingerprint: Sendable {
-        /// A string that changes with each DDL statement that can change the table's rows. The connector can find all
-        /// rows that such a statement has changed by comparing the table with its topic.
+        /// A string that changes whenever a DDL statement may have changed the table's rows. To find all changed rows,
+        /// the connector only has to compare the table with its topic.
         let definition: String
         /// A string that describes how the database logs the table's changes. If this string changes, some inserts,
         /// updates or deletes of the table may be missing from the log that the connector reads.
@@ -49,8 +50,8 @@ package struct TableCheckTracker: Sendable {
     struct Request: Sendable {
         var sequence: Int
         var notBefore: Int64 = 0
-        /// True if the comparison was last requested because of an event that recurs in normal operation, such as a
-        /// cascading delete. Such comparisons run with a backoff.
+        /// True if the cause of the latest request for this comparison is an event that recurs in normal operation,
+        /// such as a cascading delete. A backoff delays such comparisons.
         var isRecurring = false
     }
 
@@ -65,10 +66,11 @@ package struct TableCheckTracker: Sendable {
     }
 
     struct Entry: Sendable {
-        /// The digest of `Fingerprint.definition`.
+        /// The hash of `Fingerprint.definition`, which is a string that changes with each DDL statement that can change
+        /// the table's rows.
         var fingerprint = TableCheckTracker.digest(of: "")
-        /// The hash of `Fingerprint.logging`, which is a string that changes whenever the database's transaction log
-        /// may have omitted writes to the table. The value is nil until the connector has reported that string.
+        /// The hash of the string `Fingerprint.logging`, or nil until the connector has reported that string. The
+        /// string changes whenever the database's transaction log may have omitted writes to the table.
         var logging: String?
         /// The hash of `Fingerprint.storage`, which is a string that changes whenever the database rewrites the table.
         var storage: String?
@@ -76,7 +78,8 @@ package struct TableCheckTracker: Sendable {
         var topic: TopicDigest?
         var outcome: Outcome?
         var checkedAt: Int64?
-        /// The incident, such as DDL, that may have changed rows without change events since the table was verified.
+        /// An operation, such as a DDL statement, that has happened since the table was last verified. The operation
+        /// may have changed rows without producing change events.
         var incident: Incident?
         var request: Request?
         /// The number of consecutive failed comparisons.
@@ -101,9 +104,9 @@ package struct TableCheckTracker: Sendable {
     /// The tables that are no longer captured, for example because of a rename, with the most recent table last. If
     /// such a table is captured again, its consumers have missed the changes that were made in between.
     var absentTables: [String] = []
-    /// The description of an incident that may have lost change events, and that occurred before the tracker knew all
-    /// captured tables. Nil if there was no such incident. When `update` later adds the remaining tables, it records
-    /// the incident for each of them.
+    /// The description of an incident in which any table may have lost change events, or nil. The tracker sets this
+    /// property only while its list of captured tables is incomplete. When `update` later adds the missing tables to
+    /// the list, it records the incident for each added table.
     var unlistedLoss: String?
     /// The ID that the connector puts into the headers of its events, or nil if the task has never connected to the
     /// database.
@@ -225,8 +228,8 @@ package struct TableCheckTracker: Sendable {
         requestCheck(of: table, because: nil, isRecurring: true)
     }
 
-    /// Requests a new comparison with the topic for each table whose status shows a problem, because the completed
-    /// snapshot may have fixed the problem.
+    /// Requests a new comparison of table and topic for each table whose status shows a problem. Call this method after
+    /// a snapshot of the database has completed, because the snapshot may have fixed these problems.
     package mutating func requestChecksAfterSnapshot() {
         for name in tables where entries[name]?.showsProblem == true {
             requestCheck(of: name, because: nil)
@@ -256,8 +259,9 @@ package struct TableCheckTracker: Sendable {
             .map { ($1.checkedAt ?? 0, $0) }.sorted { $0 < $1 }.map(\.1)
     }
 
-    /// The token that a comparison takes when it begins and later passes to `record`. The token identifies the requests
-    /// that the comparison satisfies.
+    /// A value that identifies all requests for a table comparison that have been made so far. Read this value when a
+    /// comparison begins, and pass it to `record` when the comparison ends. Requests that arrive during the comparison
+    /// then stay pending.
     package var token: ComparisonToken { ComparisonToken(sequence: sequence) }
 
     /// Records the outcome of comparing a table with its topic.
@@ -275,8 +279,8 @@ package struct TableCheckTracker: Sendable {
             let delay = min(Self.retryDelayMin << min(entry.failures, 20), Self.retryDelayMax)
             entry.failures += 1
             entry.request?.notBefore = now + max(delay, readingTime)
-            // Show the failed comparison in the table's status only if a request for a comparison is still pending. If
-            // an earlier comparison has found differing rows, keep showing that result instead of the failure.
+            // Show the failure in the table's status only if the table is still scheduled for a comparison. If an
+            // earlier comparison has found differing rows, keep showing that result instead of the failure.
             if entry.request != nil, entry.differingRows == nil { entry.outcome = outcome }
         } else {
             // An earlier comparison found differences, and this comparison is inconclusive. It may have missed these

@@ -10,8 +10,8 @@ package struct EncodedRowIndex {
     package enum Verdict {
         case matches
         case needsComparison
-        /// The row has the same key as an earlier row of the table scan, and the verdict for that earlier row was
-        /// `matches`. The caller must pass both rows to `TableComparison`, so that it can report the duplicate key.
+        /// The table scan has already returned another row with the same key, and that earlier row matched the topic's
+        /// record. The caller must pass both rows to `TableComparison`, which reports the duplicate key.
         case duplicatesMatchedRow
     }
 
@@ -44,8 +44,9 @@ package struct EncodedRowIndex {
 
     /// Creates an empty index.
     ///
-    /// - Parameter terminator: The bytes whose last occurrence in an encoded value separates the row from the event's
-    ///   metadata. The array is empty if the values have no metadata.
+    /// - Parameter terminator: The byte sequence that separates the row from the event's metadata in an encoded value.
+    ///   If the sequence occurs several times, the last occurrence is the separator. The array is empty if the values
+    ///   have no metadata.
     /// - Parameter keysMax: The maximum number of indexed keys. The rows of any further keys need a full comparison.
     package init(terminator: [UInt8], keysMax: Int) {
         (self.terminator, self.keysMax) = (terminator, keysMax)
@@ -91,7 +92,8 @@ package struct EncodedRowIndex {
         entries[hash] = entry
     }
 
-    /// Compares the encoded record of a table row with the latest record of its key.
+    /// Compares a table row with the topic's latest record for the same key. `key` and `value` are the bytes of the
+    /// Kafka record to which the row was converted.
     package mutating func addRow(key: SharedBytes?, value: SharedBytes?) -> Verdict {
         guard let hash = key?.hashValue, let index = entries.index(forKey: hash) else {
             return .needsComparison

@@ -10,7 +10,8 @@ package enum InconclusiveCause: Equatable, Sendable {
     /// The verification cannot interpret the records that the connector's transforms and converters produce for sample
     /// change events. The associated text is the reason.
     case unreadableLayout(String)
-    /// The connector discards inserts, updates or deletes on purpose. The text names the responsible setting.
+    /// The connector is configured to discard inserts, updates or deletes. The associated value is the name of the
+    /// responsible setting.
     case omittedChanges(by: String)
     /// The connector has not read all rows that existed when it first started. The associated value names the setting
     /// that has caused the connector to omit these rows.
@@ -48,11 +49,11 @@ package enum InconclusiveCause: Equatable, Sendable {
         }
     }
 
-    /// Returns true if this cause can produce the given kind of mismatch between a table and its topic even when the
-    /// connector has lost no change.
+    /// Returns true if this cause can explain `finding`, which is a kind of mismatch between a table and its topic.
+    /// Such a mismatch then does not prove that the connector has lost a change.
     ///
-    /// - Parameter isKeyless: True if the table has no key, so that the comparison counts identical rows. A missing row
-    ///   or record may then affect the count of any row.
+    /// - Parameter isKeyless: True if the table has no key. The comparison then counts how often each distinct row
+    ///   occurs, so a missing row or record may affect the count of any row.
     func explains(_ finding: TableComparisonResult.Finding, isKeyless: Bool) -> Bool {
         let lacksRecords = finding == .onlyInTable || finding == .undecided
         return switch self {

@@ -57,8 +57,10 @@ final class KeyRangeStore {
         lists[index].buffer += bytes
     }
 
-    /// Calls `receive` for each table row, and then for each topic record, whose key hashes to the bucket with the
-    /// index `range`. The rows and the records each keep the order in which they were appended.
+    /// Calls `receive` for the contents of one hash bucket: first for the table rows, and then for the topic records.
+    /// Both are passed in the order in which they were appended.
+    ///
+    /// - Parameter range: The index of the bucket. The hash of a key determines its bucket.
     func forEachVersion(inRange range: Int, _ receive: (RowVersion) throws -> Void) throws {
         try forEachVersion(inList: 2 * range, receive)
         try forEachVersion(inList: 2 * range + 1, receive)

@@ -12,9 +12,9 @@ package final class TableComparison {
         /// row, encoded as a Kafka record. `count` can exceed 1 only in a table without a primary key, where the whole
         /// row serves as the key.
         package let inTable: (count: Int64, payload: [UInt8])
-        /// The topic's side of the difference. `count` is the number of rows that have this key according to the
-        /// topic's records. If `count` exceeds the number of such rows in the table, `payload` is the latest encoded
-        /// record that wrote a row with this key.
+        /// What the topic contains for this key. `count` is the number of rows with this key that the table should
+        /// have, according to the topic. If the table has fewer rows than that, `payload` is the latest encoded record
+        /// that wrote such a row.
         package let inTopic: (count: Int64, payload: [UInt8])
         package let key: RowKey
     }
@@ -34,8 +34,8 @@ package final class TableComparison {
 
     private struct KeyState {
         var history: KeyHistory
-        /// The counts of the rows with this key. The first count is the number of such rows in the table. For a table
-        /// without a key, a second count is the number of identical rows according to the topic's records.
+        /// Counts the table's rows that have this key. If the table has no primary key, the whole row serves as the
+        /// key, and this value also counts how many copies of the row the topic has.
         var copies = KeylessRowHistory()
         var rowPayload: [UInt8] = []
         var recordPayload: [UInt8] = []
@@ -136,8 +136,8 @@ package final class TableComparison {
         }
     }
 
-    /// Returns false if the comparison of the tables and topics in `group` cannot prove any difference, so that reading
-    /// their data is useless.
+    /// Returns false if it is useless to read the tables and topics in `group`. That is the case if their comparison
+    /// was abandoned, or if every kind of mismatch already has a known harmless cause, such as expired records.
     package func canFindDifferences(in group: Int) -> Bool {
         !groups[group].result.isAbandoned
             && groups[group].explanations.count < TableComparisonResult.Finding.allCases.count

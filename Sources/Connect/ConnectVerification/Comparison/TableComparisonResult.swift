@@ -33,10 +33,10 @@ package struct TableComparisonResult {
     private(set) var counts: [Finding: Int64] = [:]
     /// The example findings that the result shows, which are the findings with the lowest keys.
     private(set) var examples: [Example] = []
-    /// The number of keys that a repair has corrected before this comparison.
+    /// The number of keys whose records in the topic were repaired before this comparison.
     package var repairedCount: Int64 = 0
 
-    /// The number of keys that certainly differ.
+    /// The number of keys for which the table and the topic are known to differ. Undecided keys are not counted.
     package var differingCount: Int64 { counts.values.reduce(0, +) - (counts[.undecided] ?? 0) }
     package var hasUndecidedKeys: Bool { counts[.undecided] != nil }
     package var hasDuplicateKeys: Bool { counts[.duplicateKey] != nil }
@@ -95,8 +95,8 @@ package enum VerificationOutcome: String {
     /// Every row was compared, and no difference was found.
     case equal
     case different
-    /// No difference was found, but the comparison was not conclusive, or some keys changed during the table scan and
-    /// could not be judged.
+    /// No difference was found, but the result is uncertain. Either the comparison was inconclusive, or some keys could
+    /// not be compared because their rows changed during the table scan.
     case incomplete
 
     /// Combines the outcomes of all tables. A verification that has found no table is incomplete.

@@ -16,7 +16,8 @@ package protocol VerifiableSourceTask: SourceTask {
 package struct CapturedTableDescription {
     /// The table's name as it appears in the connector's filters and signals, such as `public.orders`.
     package let name: String
-    /// The topic of the table's events before the transforms.
+    /// The topic to which the connector addresses the table's change events. Kafka Connect transforms may then route
+    /// the events to a different topic.
     package let topic: String
     /// The estimated number of rows, or 0 if the database has no estimate.
     package let estimatedRows: Int64

@@ -37,12 +37,15 @@ extension RecordLayout {
         }
     }
 
-    /// Converts the record value `target` into the value of a delete record. The method changes the fields in which a
-    /// sample delete record differs from a sample insert record. It adds no field and changes no field's type, because
+    /// Converts the record value `target` into the value of a delete record.
+    ///
+    /// The method compares a sample insert record with a sample delete record. Where a field differs between the two
+    /// samples, the method makes the same change in `target`. It adds no field and changes no field's type, because
     /// `target` may have an older schema.
     ///
     /// - Parameter change: The values of the sample insert record and of the sample delete record.
-    /// - Parameter rows: The digest of the sample row, and the row that is being deleted.
+    /// - Parameter rows: `sample` is the digest of the row in the sample records. `deleted` is the row that is being
+    ///   deleted.
     private static func applying(
         _ change: (write: Value, delete: Value), to target: Value,
         rows: (sample: ValueDigest, deleted: Value)
@@ -53,8 +56,8 @@ extension RecordLayout {
                 ValueDigest(new) != ValueDigest(written)
             else { continue }
             if ValueDigest(new) == rows.sample {
-                // The record of the sample delete event has the old row in this field, as in Debezium's `before` field.
-                // The new delete record must therefore have the deleted row in the same field.
+                // The sample delete record stores the whole row in this field, like Debezium's `before` field. Store
+                // the row that is being deleted in the same field of the new delete record.
                 changes[name] = rows.deleted
             } else if new.namedFields != nil {
                 changes[name] = applying((written, new), to: old, rows: rows)

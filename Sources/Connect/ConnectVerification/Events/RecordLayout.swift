@@ -94,11 +94,10 @@ package struct RecordLayout {
         return [.write(DigestedRow(key: key, columns: columns))]
     }
 
-    /// Returns true if the fields or headers of a record show that the record comes from this table and from a
-    /// connector with this connector's `topic.prefix`.
+    /// Returns true if the fields or headers of a record name both this table and this connector's `topic.prefix`.
     ///
-    /// - Parameter isOnlyTable: True if the connector writes no other table to the topic. The record then has to
-    ///   identify only the connector.
+    /// - Parameter isOnlyTable: True if the connector writes no other table to the topic. In that case, a matching
+    ///   `topic.prefix` is enough.
     package func isOwner(of record: ConnectRecord, isOnlyTable: Bool) -> Bool {
         origin.partsNamed(by: record).map { $0.connector && ($0.table || isOnlyTable) } ?? false
     }
@@ -113,9 +112,10 @@ package struct RecordLayout {
     }
 
     /// Returns an empty `EncodedRowIndex`, which compares the table's rows with the topic's records without decoding
-    /// the records. Returns nil if the row's bytes in an encoded record cannot be separated from the event's metadata.
+    /// the records. That comparison must be able to tell which bytes of a record are the row, and which are the change
+    /// event's metadata. Returns nil if that is not possible.
     ///
-    /// - Parameter event: The snapshot event from which this layout was derived.
+    /// - Parameter event: The snapshot event that was used to create this `RecordLayout`.
     package func makeIndex(event: ConnectRecord, pipeline: some EventPipeline, keysMax: Int)
         throws(ConnectError) -> EncodedRowIndex?
     {
@@ -135,14 +135,14 @@ package struct RecordLayout {
                 EncodedRowIndex.row(in: $0, before: terminator)
             }
         }
-        // `rows` holds the encoded bytes before `source.version` for two events with different rows. If the bytes are
-        // equal, the converter must be writing the row after `source.version`. That field then cannot mark the end of
-        // the row.
+        // Check that the converter really writes the row before `source.version`. The two sample events have different
+        // rows, so their encoded bytes before that field must differ. If these bytes are equal, the row comes after
+        // `source.version`, and the field cannot be used to find the end of the row.
         return rows[0] == rows[1] ? nil : EncodedRowIndex(terminator: terminator, keysMax: keysMax)
     }
 
-    /// Returns true if the table has no key and `record` has an unknown column. A column is unknown if the table did
-    /// not have it when this layout was derived.
+    /// Returns true if `record` has a column that the table did not have when this `RecordLayout` was created. Always
+    /// returns false for a table that has a key.
     package func hasUnknownColumn(_ record: ConnectRecord) -> Bool {
         guard let keylessColumns else { return false }
         return ChangeEventContents.columnNames(of: record)?.isSubset(of: keylessColumns) == false
@@ -166,10 +166,11 @@ package struct RecordLayout {
         row.namedFields ?? [("value", row)]
     }
 
-    /// Returns the path of field names that leads from a record's value to the table row, such as `["after"]`. The
-    /// method finds the path by following the nested structs that differ between a sample insert record and a sample
-    /// delete record. If the sample delete record has no value, the method compares the insert records of two different
-    /// rows instead.
+    /// Returns the path of field names that leads from a record's value to the table row, such as `["after"]`.
+    ///
+    /// To find the path, this method compares a sample insert record with a sample delete record. At each nesting
+    /// level, the method descends into the first struct that differs between the two records. If the sample delete
+    /// record has no value, the method compares the insert records of two different rows instead.
     private static func findRowPath(in samples: SampleRecords) -> [String] {
         var write = samples.original.create.value.value
         var other = samples.original.delete?.value.value ?? .null
@@ -192,8 +193,9 @@ package struct RecordLayout {
         return ValueDigest(Self.fields(of: row).first { $0.name == name }?.value ?? .null)
     }
 
-    /// Finds the fields that hold event metadata instead of column values. A field holds metadata if it differs between
-    /// sample records that write the same row.
+    /// Finds the record fields that hold event metadata instead of column values. The method compares sample records of
+    /// different events that all contain the same row. A field whose value differs between these records must be
+    /// metadata.
     private mutating func findMetadataFields() throws(ConnectError) {
         let create = samples.original.create
         let names = Self.fields(of: create.value.value[path: rowPath] ?? .null).map(\.name)
@@ -224,8 +226,8 @@ package struct RecordLayout {
             deletes.allSatisfy { $0.map { digest(ofField: name, in: $0) } == ValueDigest(value) }
                 && !writes.contains { digest(ofField: name, in: $0) == ValueDigest(value) }
         }
-        // Several fields may indicate that a record is a deletion. Prefer the metadata fields among them, such as a
-        // copy of the event's `op`. The other fields may be table columns, which DDL can change.
+        // Several fields may indicate that a record is a deletion. Prefer the fields that hold metadata of the change
+        // event, such as its operation type (`op`). The other fields may be table columns, which DDL can change.
         let operations = markers.filter { metadataFields.contains($0.name) }
         deletionMarkers = (operations.isEmpty ? markers : operations).map(DeletionMarker.init)
     }
@@ -234,8 +236,9 @@ package struct RecordLayout {
     /// does not recognize the record of a delete event as a deletion.
     private func checkSamples() throws(ConnectError) {
         let key = writtenKey(of: samples.snapshot)
-        // The sample snapshot, insert and update records of one row must all write the same key. In a table without a
-        // key, the update yields two changes, because it deletes the old row and inserts the new row.
+        // The sample snapshot, insert and update records describe the same row, so the layout must derive the same
+        // `RowKey` from all of them. If the table has no primary key, the update counts as two changes: it deletes the
+        // old row and inserts the new row.
         guard key != nil, samples.writes.allSatisfy({ writtenKey(of: $0) == key }),
             effects(of: samples.update)?.map(\.key) == (isKeyless ? [key, key] : [key]),
             writtenKey(of: samples.withOtherRow.create) != nil

@@ -19,9 +19,12 @@ struct RecordOrigin {
 
     private var names: [(part: Part, location: Location, value: Value)] = []
 
-    /// Finds the fields and headers that identify the connector, the database or the table. Such a field or header has
-    /// the same value in all sample records of this table, and a different value in a sample record from another
-    /// connector, database or table.
+    /// Finds the fields and headers that identify a record's origin: its connector, its database or its table.
+    ///
+    /// A field or header identifies the origin if it meets two conditions:
+    ///
+    /// - It has the same value in all sample records of this table.
+    /// - It has a different value in a sample record with another origin.
     init(_ samples: SampleRecords) {
         let (create, others) = (samples.original.create, [samples.withOtherRow.create])
         let locations =
@@ -38,8 +41,10 @@ struct RecordOrigin {
         }
     }
 
-    /// Returns whether the record's fields or headers identify this connector, and whether they identify this table.
-    /// Returns nil if they identify a different connector, database or table.
+    /// Checks what the record's fields and headers say about the record's origin.
+    ///
+    /// - Returns: Nil if the record names a different connector, database or table. Otherwise, `connector` is true if
+    ///   the record names this connector, and `table` is true if the record names this table.
     func partsNamed(by record: ConnectRecord) -> (connector: Bool, table: Bool)? {
         var parts = (connector: false, table: false)
         for (part, location, expected) in names {

@@ -23,7 +23,8 @@ extension ConnectRecord {
         return record
     }
 
-    /// A copy of this change event that has the same row, but a different time, log position, transaction and run ID.
+    /// A copy of this change event that has the same row but different metadata. The time, the log position, the
+    /// transaction and the header `__debezium.context.runId` differ.
     var withOtherMetadata: ConnectRecord {
         var changes: [String: Value] = [:]
         for field in value.value.struct?.schema.fields ?? []

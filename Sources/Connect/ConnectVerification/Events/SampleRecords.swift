@@ -32,21 +32,28 @@ struct SampleRecords {
     let snapshot: ConnectRecord
     let update: ConnectRecord
     let original: Changes
-    /// The records for a variant of the sample events. The variant has the same row as `original`, but a different time
-    /// and a different position in the database's log.
+    /// The records for inserting and deleting the same row as in `original`, but at a different time and at a different
+    /// position in the database's log.
     let withOtherMetadata: Changes
     let withOtherRow: Changes
-    /// The records for three variants of the sample insert event. Each variant names a different connector, database or
-    /// table as its origin. Comparing these records with the original record shows where a record stores its origin. A
-    /// variant is omitted if the transforms route it to a different topic.
+    /// The records for three variants of the sample insert event. Each variant changes one part of the event's origin:
+    /// the name of the connector, the database or the table. The difference between a variant's record and the original
+    /// record shows where records store that name.
+    ///
+    /// A variant is omitted if the transforms route it to a different topic.
     let otherOrigins: [(part: RecordOrigin.Part, record: ConnectRecord)]
 
-    /// The records of the four sample events that write the same row to the topic: the snapshot event, the insert, a
-    /// copy of the insert with a different time and log position, and the update.
+    /// The topic records for four sample change events, which all write the same row:
+    ///
+    /// - The snapshot event.
+    /// - The insert event.
+    /// - The same insert event with a different time and a different position in the database's log.
+    /// - The update event.
     var writes: [ConnectRecord] { [snapshot, original.create, withOtherMetadata.create, update] }
 
-    /// Derives sample events from `event`, and passes them through the connector's transforms and converters. Throws a
-    /// data error if a consumer could not build a copy of the table from the resulting records.
+    /// Builds example change events, such as an insert and an update, for the row in `event`. Then passes these events
+    /// through the connector's transforms and converters. Throws a data error if a consumer could not build a copy of
+    /// the table from the resulting records.
     ///
     /// - Parameter event: A snapshot event of the table.
     init(event: ConnectRecord, writesTombstones: Bool, pipeline: some EventPipeline)

@@ -1,8 +1,9 @@
 internal import ConnectAPI
 internal import ConnectCore
 
-/// The reporter that warns when a plug-in has replaced NULL with a field's default value, unless the user has enabled
-/// this behaviour explicitly (docs/design/connect.md). Each plug-in causes at most one warning.
+/// Warns when a Connect plug-in, such as a converter, has replaced NULL with a field's default value
+/// (docs/design/connect.md). There is no warning if the user has enabled this replacement explicitly. Each plug-in
+/// causes at most one warning.
 final class NullReplacementWarnings {
     /// A plug-in that may replace NULL with a default value, and the texts for the warning about that plug-in.
     struct Source {

@@ -5,15 +5,15 @@ internal import ConnectVerification
 internal import Model
 private import Synchronization
 
-/// The Kafka records with which a repair corrects one row in a topic, by writing or deleting the row.
+/// The Kafka records that correct one row in a topic that differs from its database table. The records either write or
+/// delete the row.
 struct Correction {
     var records: [ProducerRecord]
-    /// The hash of the row, if the table has no key. The capture task uses the hash to detect that the row has changed
-    /// since the repair began. In that case, the task does not write `records`.
+    /// For a table without a key, the hash that identifies the row. The capture task uses the hash to check whether the
+    /// row has changed since the repair of the topic began. If the row has changed, the task does not write `records`.
     ///
-    /// The hash is nil if the table no longer has the row, so that `records` deletes the row from the topic. The task
-    /// can always write such a deletion. The result is correct whether the deletion comes before or after a concurrent
-    /// change.
+    /// The hash is nil if the row no longer exists in the table. In that case, `records` deletes the row from the
+    /// topic. Such a deletion needs no check, because it is correct both before and after a concurrent change.
     var rowHash: Int?
 }
 
@@ -27,14 +27,16 @@ final class VerifiedTask: Sendable {
     struct RepairSummary {
         /// The number of row corrections that the task has written to each topic.
         var counts: [Identifier: Int64] = [:]
-        /// True if the task has dropped a row correction, because the task had captured a newer change of that row.
+        /// True if the task has dropped the repair records of a row, because the task had captured a newer change of
+        /// that row.
         var hasOmissions = false
     }
 
     private struct Repair {
         let topics: Set<Identifier>
-        /// The encoded keys of the rows for which the task has captured a change since the repair began. If a changed
-        /// row has no key, the hashes of the old row and the new row are stored instead.
+        /// The encoded keys of the rows for which the task has captured a change since the repair began. For a row
+        /// without a key, the filter contains two hashes instead: the hash of the row before the change, and the hash
+        /// of the row after the change.
         var changedKeys = KeyFilter()
         /// True if the task has polled a truncate event since the repair began. That event may affect any row.
         var hasSeenTruncateEvent = false

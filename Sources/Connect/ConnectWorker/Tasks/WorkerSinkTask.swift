@@ -295,7 +295,8 @@ final class WorkerSinkTask: RecordLookupContext, WorkerTaskContext, ErrantRecord
 }
 
 extension ConsumerRecord {
-    /// The value of `SinkRecord.fingerprint`. Sinks store this value, so its definition must not change.
+    /// A fingerprint of the record's timestamp, key and value, which becomes `SinkRecord.fingerprint`. Sinks store the
+    /// fingerprint, so the way in which it is computed must not change.
     fileprivate var fingerprint: UInt64 {
         var checksum: UInt32 = 0
         if let key { checksum = key.crc32c(0..<key.count, from: checksum) }

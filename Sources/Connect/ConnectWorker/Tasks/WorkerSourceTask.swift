@@ -256,9 +256,9 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             throw error
         }
         services.reportRetryCause(stall)
-        // A verification can queue records that repair the connector's topics. The task writes these records only after
-        // a batch of polled records. If the poll has returned nothing, create a batch with one empty record, so that
-        // the queued records are still written.
+        // A repair of the connector's topics can queue records for this task to write. The task writes queued records
+        // only after a batch of polled records. If the poll has returned nothing, create a batch with a placeholder
+        // that contains no Kafka record, so that the queued records are still written.
         if records.isEmpty, verified?.task.hasQueuedRecords == true {
             records = [SourceRecord(sourcePartition: [:], sourceOffset: nil, record: nil)]
         }

@@ -14,8 +14,7 @@ internal import Records
 final class SourceScan {
     /// What `SourceScan` knows about a topic after reading the tables whose change events go to that topic.
     private struct ScannedTopic {
-        /// The ID of this topic's group in `TableComparison`. A group consists of one topic and the tables whose change
-        /// events go to that topic.
+        /// The ID under which `TableComparison` groups this topic with the tables whose change events go to the topic.
         let group: Int
         /// The record layout of each table that is written to the topic. Either all these tables have a key, or no
         /// table has a key.
@@ -24,8 +23,8 @@ final class SourceScan {
         var hasOneTable = false
     }
 
-    /// The keys for which a comparison could not confirm that the table and the topic are equal. A repair compares only
-    /// these keys again.
+    /// The row keys that a repair of the topics must examine. For these keys, the preceding comparison of the tables
+    /// with their topics could not confirm a match. The repair skips all other keys.
     struct RepairScope {
         /// The keys for which the table and the topic differ, and the keys that could not be compared because their
         /// rows changed during the table scan.
@@ -152,8 +151,8 @@ final class SourceScan {
                     do throws(ConnectError) {
                         return try decodeKey(of: ProducerRecord(copying: record))
                     } catch {
-                        // Ignore an undecodable record here. The comparison reports that record later, when it reads
-                        // the topic.
+                        // Ignore a record that cannot be decoded. The comparison of the table with its topic reads the
+                        // record again later, and reports the error then.
                         guard error.kind == .data else { throw error }
                         return nil
                     }
@@ -172,9 +171,9 @@ final class SourceScan {
             // If an earlier step failed to determine the table's topic, throw that error now, even if the table has
             // become readable since. Continuing could compare the table with the wrong topic.
             if let failure = table.routingFailure { throw failure }
-            // Read the sample event only after the topics' end offsets have been fetched. If the topic is repaired
-            // later, the repair writes delete events that reuse the sample event's metadata. With this order, the
-            // delete events do not appear older than the records that the topic already had.
+            // Read a sample change event from the table. This read must happen after the topics' end offsets have been
+            // fetched. A later repair of the topic writes delete events that reuse the sample event's metadata, and
+            // these delete events must not appear older than the topic's existing records.
             let event = try reader.sampleEvent(of: table.name)
             do throws(ConnectError) {
                 let layout = try RecordLayout(
@@ -229,9 +228,10 @@ final class SourceScan {
             guard repair?.keys.mayContain(row.key) != false else { return }
             let payload = repair == nil ? [] : Correction(record, for: event).payload
             try session.comparison.add(row, to: group, payload: payload)
-            // The table has two rows with this key. The first row matched its record in the index, and was therefore
-            // not added to the comparison. Add the second row twice, so that the comparison reports the duplicate key.
-            // Using the same row twice is harmless, because the columns of a duplicate key are not compared.
+            // This verdict means that an earlier row of the table has the same key. The earlier row matched its record
+            // in the topic, so it was not added to the comparison. Add the current row again in place of the earlier
+            // row, so that the comparison reports the duplicate key. The substitution is harmless, because the column
+            // values of rows with a duplicate key are not compared.
             if verdict == .duplicatesMatchedRow { try session.comparison.add(row, to: group) }
         }
         // The scan converts rows in the same way as the task does. If the conversion loses a column value, the value is
@@ -341,9 +341,9 @@ final class SourceScan {
         let owner = owner(of: decoded)
         let layout = owner ?? topic.layouts[0]
         guard let effects = layout.effects(of: decoded, isPlaceholder: reader.isPlaceholder) else {
-            // Skip the events that were written before the table had a key, because a consumer that applies events by
-            // key cannot use them. The row of such an event counts as missing from the topic until a repair or a later
-            // change writes the row with its key.
+            // An event has no key if it was written before the table had a key. Skip such an event, because a consumer
+            // that applies events by key cannot use it. The event's row counts as missing from the topic until the row
+            // is written again with its key.
             let isOwnOrEmpty = owner != nil || decoded.value.value.isNull
             if !layout.isKeyless, decoded.key.value.isNull, isOwnOrEmpty { return }
             throw ConnectError(
@@ -357,8 +357,8 @@ final class SourceScan {
         for effect in effects {
             if owner == nil, layout.isKeyless { return declare(.foreignRecord, in: topic.group) }
             if let key = effect.key, repair?.keys.mayContain(key) == false { continue }
-            // Check which producer wrote the record only for inserts and updates. A delete record removes the row from
-            // a consumer's copy of the table, no matter which producer wrote the record.
+            // For an insert or an update, check whether this connector wrote the record. A delete needs no such check:
+            // it removes the row from a consumer's copy of the table, no matter which producer wrote it.
             if case .write = effect, !isOwn {
                 origin.mayBeForeign = true
                 if layout.isKeyless { declare(.unknownWriter, in: topic.group) }

@@ -33,9 +33,9 @@ final class SourceVerification {
         let token = session.task?.checks.withState { $0.tracker.token }
         let tables = try router.selectedTables()
         if let checks = session.task?.checks {
-            // Wait until the task has written the events of all earlier changes. Otherwise an old event could arrive
-            // after the comparison and overwrite the latest record of its key, while the status shows the table as
-            // verified.
+            // Wait until the task has written the change events of all database changes so far. Otherwise a delayed
+            // event could reach the topic after the comparison, and overwrite its key with an outdated row. The status
+            // would still show the table as verified.
             try session.waitUntilStreamed(by: reader)
             try recordTopics(of: tables, in: checks)
         }
@@ -137,8 +137,9 @@ final class SourceVerification {
         try reader.markLogPosition()
         var scope = SourceScan.RepairScope(indexes: scan.indexes)
         if session.task == nil {
-            // The connector's task is not running on this worker, so a wait for the task to catch up with the database
-            // may never end. Compare the tables with their topics first, and skip the wait if no row differs.
+            // The next step normally waits until the connector's task has caught up with the database. That wait may
+            // never end here, because the task is not running on this worker. Therefore compare the tables with their
+            // topics now. If all rows already match, the wait is unnecessary.
             try scan.readNewRecords()
             let results = try session.compareTablesWithTopics()
             guard results.contains(where: \.hasFindings) else { return (results, scope) }
@@ -198,11 +199,11 @@ final class SourceVerification {
         return result.hasFindings ? Self.undecided : .equal
     }
 
-    /// Returns true if the comparison has skipped records only because the topic of another table is unknown. The
-    /// skipped records might belong to that other table.
+    /// Returns true if the comparison has skipped records only because they might belong to another table. This doubt
+    /// arises when the lookup of the other table's topic has failed, so that the two tables might share a topic.
     ///
-    /// Such a comparison must be repeated. The next attempt may find the other table's topic, because the lookup often
-    /// fails only due to a concurrent DDL statement.
+    /// Such a comparison must be repeated. The lookup may succeed the next time, because it often fails only due to a
+    /// concurrent DDL statement.
     private func dependsOnFailedRouting(_ result: TableComparisonResult) -> Bool {
         router.isProvisional && result.skipCause == InconclusiveCause.foreignRecord.reason
     }

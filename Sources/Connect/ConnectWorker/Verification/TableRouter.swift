@@ -5,8 +5,8 @@ internal import ConnectVerification
 struct RoutedTable {
     let description: CapturedTableDescription
     let topic: String
-    /// The error that occurred while determining to which topic the transforms send the table's events, or nil. After
-    /// such an error, `topic` is the topic name before the transforms.
+    /// The error that prevented `TableRouter` from finding the table's topic, or nil. After such an error, `topic` is
+    /// the original topic name, without any change by the transforms.
     var routingFailure: ConnectError?
 
     var name: String { description.name }
@@ -26,9 +26,11 @@ final class TableRouter {
         (self.session, self.reader) = (session, reader)
     }
 
-    /// True if a failed query is the only reason to suspect that several tables share a topic. The query has left one
-    /// or more tables without a known topic, but the connector's transforms have not changed the topic name of any
-    /// other table. A later verification may repeat the query and find that each table has its own topic.
+    /// True if several tables may share a topic, but only because the topic of some table is unknown. A table's topic
+    /// is unknown if the query for a sample row has failed. The query may succeed in a later verification, which can
+    /// then rule out a shared topic.
+    ///
+    /// The value is false once the connector's transforms have changed the topic of any table.
     var isProvisional: Bool { hasUnroutedTable && !hasReroutedTable }
 
     /// Returns the tables that were selected for verification. The result also includes every other table that shares a
@@ -85,9 +87,9 @@ final class TableRouter {
     /// Applies the connector's transforms to a sample event of a table, and returns the topic to which the event is
     /// routed.
     ///
-    /// If a transform drops or rejects the sample event, this method ignores that transform and continues with the next
-    /// transform. The reason is that the table's other rows may not be dropped, so the remaining transforms can still
-    /// change their topic.
+    /// If a transform drops or rejects the sample event, this method skips that transform and applies the remaining
+    /// transforms. The reason is that the skipped transform may accept the table's real events, which then reach the
+    /// remaining transforms.
     private func topic(of event: ConnectRecord) throws(ConnectError) -> String {
         var record = event
         for step in session.pipeline.steps {

@@ -104,8 +104,8 @@ struct TopicRepair {
         let (inTable, inTopic) = (difference.inTable, difference.inTopic)
         var row = inTable.count > 0 ? try Correction(payload: inTable.payload) : nil
         try enqueue(Correction(records: records, rowHash: row?.rowHash), times: inTopic.count)
-        // Write the copies of the row that the table still has. Use the same partition as for the delete events, so
-        // that consumers receive the delete events first.
+        // The delete events remove all copies of the row, so write the row again, as many times as it occurs in the
+        // table. Use the partition of the delete events, so that consumers receive the delete events first.
         row?.records[0].partition = records[0].partition
         try enqueue(row, times: inTable.count)
     }
@@ -133,8 +133,8 @@ struct TopicRepair {
         return try layout.deletion(after: decoded).map { record in
             var encoded = try session.encode(
                 ConnectRecord(topic: record.topic, value: record.value))
-            // Reuse the key bytes and the partition of the key's latest record, so that compaction removes the earlier
-            // records of that key.
+            // Give the deletion the same key bytes and the same partition as the row's latest record in the topic
+            // (`last`). Compaction then removes the row's earlier records.
             (encoded.key, encoded.partition) = (last.key, last.partition)
             encoded.headers = record.headers.map(RecordHeader.init(encoded:))
             guard layout.deletes(key, try session.decode(encoded)) else { throw unconstructible }
@@ -152,9 +152,10 @@ extension RecordHeader {
     }
 }
 
-/// The serialization of a `Correction`, which holds the Kafka records that repair one table row in a topic. Only a
-/// correction with a single record is serialized. `TableComparison` stores the serialized corrections while it compares
-/// a table with its topic, so that a repair can apply them later.
+/// The serialization of a `Correction`. A correction is the set of Kafka records that repair one table row in a topic.
+///
+/// While `TableComparison` compares a table with its topic, it stores serialized corrections for a later repair. Only
+/// corrections that consist of a single record are serialized.
 extension Correction {
     /// Creates a correction that repairs one row in a topic by writing `record`.
     ///

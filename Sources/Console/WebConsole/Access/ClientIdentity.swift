@@ -35,7 +35,8 @@ final class ClientIdentity: Sendable {
             }
         }
         // Cache the cluster state for longer on a large cluster, because each refresh requests the metadata of all
-        // partitions. `extraDelay` grows with the number of partitions.
+        // partitions. The cache duration is based on `outcome.extraDelay`, which is proportional to the number of
+        // partitions.
         health = CachedValue(
             maxAge: .seconds(2),
             isCurrent: { outcome, time in SystemClock.monotonic() - time < outcome.extraDelay * 10 }

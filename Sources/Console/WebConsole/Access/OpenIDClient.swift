@@ -111,7 +111,7 @@ actor OpenIDClient {
                 + "\(request.url).")
     }
 
-    /// Returns the error for an error response of the provider (RFC 6749 §4.1.2.1 and §5.2).
+    /// Converts the identity provider's OAuth error response to a login error (RFC 6749 §4.1.2.1 and §5.2).
     private static func rejection(_ response: JSONValue) -> APIError {
         let details = ["error", "error_description"].compactMap {
             response[$0]?.string?.prefix(200)

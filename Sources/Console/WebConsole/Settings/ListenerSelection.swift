@@ -11,7 +11,8 @@ struct ListenerSelection {
     let trustStore: TLSSettings.Store?
     /// Whether the console uses HTTPS or a loopback address. The console accepts private keys only in that case.
     let isConfidential: Bool
-    /// Whether users log in with OpenID Connect, which needs a listener with OAUTHBEARER.
+    /// True if users log in with OpenID Connect. The console then prefers a listener that supports OAUTHBEARER, because
+    /// such logins need that SASL mechanism.
     var prefersAccessTokens = false
     let registered: [Endpoint]
 

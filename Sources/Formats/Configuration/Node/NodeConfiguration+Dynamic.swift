@@ -5,10 +5,11 @@ extension NodeConfiguration {
     /// Returns the configuration that results if the dynamic listener, TLS and SASL configs in `dynamic` are written
     /// into `server.properties`. Call this method on the configuration that the node started with.
     ///
-    /// - Parameter renewedSecrets: The settings of `server.properties` whose secret files have changed since the start.
-    /// - Throws: if a node could not start with the result, or if the result changes something that is fixed at
-    ///   startup: a controller listener, the security protocol of a listener, or the presence of an advertised
-    ///   listener.
+    /// - Parameter renewedSecrets: New values for the settings that `server.properties` reads from separate secret
+    ///   files. A setting is listed if its file has changed since the node started.
+    /// - Throws: if a node could not start with the result. The method also throws if the result changes something that
+    ///   is fixed at startup: a controller listener, the security protocol of a listener, or the presence of an
+    ///   advertised listener.
     public func applyingListenerConfigs(
         of dynamic: BrokerSettings, renewedSecrets: [String: String] = [:]
     ) throws(InvalidConfiguration) -> NodeConfiguration {

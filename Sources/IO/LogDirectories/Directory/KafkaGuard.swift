@@ -35,7 +35,7 @@ public struct KafkaGuard: Sendable {
             try fileSystem.createDirectory(path, withParents: false)
             try writeExplanation()
         }
-        // Sync even if the guard directory already existed. The process that created the guard directory may have been
+        // Sync even if the subdirectory already existed. An earlier process may have created the subdirectory and been
         // killed before it could sync.
         try syncing { () throws(FileError) in try fileSystem.syncDirectory(directory) }
     }

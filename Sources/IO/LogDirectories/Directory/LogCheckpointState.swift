@@ -10,13 +10,13 @@ public struct LogCheckpointState: Hashable, Sendable {
     public var logStartOffset: Offset
     /// The offset up to which the log was compacted.
     public var cleanedUpTo: Offset
-    /// An offset below which the log's records are known to have been durable. The value comes from an additional
-    /// source, such as the log directory's write-ahead journal. It does not come from the checkpoint files or from the
-    /// log's manifest file.
+    /// An offset below which the log's records are known to have been durable, for example according to the log
+    /// directory's write-ahead journal. This value is independent of the checkpoint files and of the log's manifest
+    /// file.
     public var durableEnd = Offset.zero
     /// The end offset of the records that this log may have lost, or nil if no loss is suspected. The value is zero if
-    /// a loss is suspected but its end offset is unknown. Records can be lost if the write-ahead journal has lost them,
-    /// or if the journal replay could not write them to the log.
+    /// a loss is suspected but its end offset is unknown. A loss is suspected if records are missing from the
+    /// write-ahead journal, or if the journal replay could not write records to the log.
     public var lostEnd: Offset?
     /// The log directories whose journals were replayed during this startup. The value is nil if the log is opened
     /// after startup.

@@ -122,8 +122,9 @@ public final class LogDirectory: Sendable {
         /// True if the directory has a journal, or the subdirectory with which Martlet keeps Apache Kafka from starting
         /// (see `KafkaGuard`).
         package var wasUsedByMartlet = false
-        /// True if the directory has a `KafkaGuard` subdirectory, which keeps Apache Kafka from starting. A guard
-        /// therefore proves that Kafka has not changed the logs since Martlet wrote the directory's journal.
+        /// True if the log directory contains the subdirectory with which Martlet prevents Apache Kafka from starting
+        /// (see `KafkaGuard`). This subdirectory proves that Kafka has not changed the logs since Martlet wrote the log
+        /// directory's journal.
         public var hasGuard = false
         /// The clean shutdown marker with its broker epoch, or nil after an unclean shutdown.
         public var cleanShutdown: CleanShutdownFile.Marker?

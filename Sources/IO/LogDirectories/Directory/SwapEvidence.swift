@@ -78,8 +78,8 @@ extension LogDirectory.Contents {
         of name: TopicPartition, from path: String, to target: String, among all: [Self]
     ) {
         logs.append((name, target))
-        // The future log is now the current log, so it inherits the partition's checkpoint entries from the log
-        // directory of the log that it has replaced.
+        // The future log is now the current log, so it needs the partition's entries in the checkpoint files. These
+        // entries are in the log directory of the replaced log, so search all log directories.
         func row(_ rows: KeyPath<Self, [TopicPartition: Offset]>) -> Offset? {
             all.compactMap { $0[keyPath: rows][name] }.max()
         }

@@ -12,10 +12,9 @@ extension LogDirectory {
     /// Durably creates the `KafkaGuard` subdirectory, which keeps Apache Kafka from starting. Call this method before
     /// the first change to a log, and before the clean shutdown marker is removed.
     ///
-    /// If that subdirectory exists and the journal is missing or corrupt, the next startup assumes that records may be
-    /// lost. However, no records depend on the journal if the previous process stopped cleanly or ran without a
-    /// journal. To avoid a false alarm in these two cases, this method first replaces a missing or corrupt journal with
-    /// an empty journal.
+    /// Once the subdirectory exists, a startup treats a missing or corrupt journal as a possible loss of records. That
+    /// conclusion would be wrong if the previous process stopped cleanly or ran without a journal. In these two cases,
+    /// this method therefore first replaces a missing or corrupt journal with an empty journal.
     ///
     /// - Parameter salt: A random value for the header of a new journal.
     public func createGuard(salt: @autoclosure () -> UInt32) throws(LogError) {
@@ -27,7 +26,8 @@ extension LogDirectory {
         try kafkaGuard.create()
     }
 
-    /// Returns true if the previous process has stopped cleanly, or has run without a journal.
+    /// Returns true if the previous broker process left no entries in the write-ahead journal. That is the case if the
+    /// process shut down cleanly, or if it did not use a journal.
     private func wasJournalEmptiedOrDisabled() throws(LogError) -> Bool {
         guard try cleanShutdown() == nil else { return true }
         return try JournalFile.wasUsed(in: path, on: fileSystem) == false

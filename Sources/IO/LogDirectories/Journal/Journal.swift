@@ -21,7 +21,8 @@ public final class Journal: Sendable {
         let completion: Completion
     }
 
-    /// A journal write, together with copies of the lock-protected values that are needed to perform the write.
+    /// A journal write, together with the header and the file that the write needs. These values are copied while the
+    /// journal's lock is held, so that the write can run without the lock.
     private struct PreparedWrite {
         let write: JournalState.Write
         let header: JournalHeader
@@ -44,8 +45,8 @@ public final class Journal: Sendable {
     private struct Protected {
         var state: JournalState?
         var file: JournalFile?
-        /// The journal's file, as the one-element list that the flusher takes. The list is stored so that a sync needs
-        /// no allocation.
+        /// An array that contains only the journal's file. The `Flusher`, which syncs files in the background, expects
+        /// an array. Storing the array avoids an allocation for each sync.
         var filesToSync: [any File] = []
         /// The handler that takes the log directory offline after an I/O error. The journal accepts entries only while
         /// this handler is set.
@@ -57,7 +58,8 @@ public final class Journal: Sendable {
         /// The time at which the flusher received the journal write in progress, or nil if there is no such write.
         var writingSince: Instant?
 
-        /// Removes and returns the `count` oldest callers of `submit` that are still waiting.
+        /// Removes the first `count` waiters from `commits` and returns them. Each waiter represents a call of `submit`
+        /// that has not completed yet.
         mutating func takeCommits(_ count: Int) -> [Waiter] {
             guard count < commits.count else { return exchange(&commits, with: []) }
             defer { commits.removeFirst(count) }
@@ -125,8 +127,8 @@ public final class Journal: Sendable {
         protected.withLock { $0.onFailure = $0.isClosed ? nil : onFailure }
     }
 
-    /// Makes the journal keep all entries that it writes from now on, until `releaseGroups` is called. (A group
-    /// consists of the entries of one journal write.) Call this method before `submit`.
+    /// Makes the journal keep all entries that it writes from now on, until `releaseGroups` is called. Call this method
+    /// before `submit`.
     ///
     /// - Returns: The journal position from which entries are kept, or nil if the journal is not open.
     public func retainGroups() -> Int? { protected.withLock { $0.state?.retainGroups() } }

@@ -10,8 +10,8 @@ public import Ports
 /// together form a *group*. A group is *live* until the journal allows its space in the ring buffer to be reused.
 public struct JournalFile: Sendable {
     public static let name = LogDirectory.journalFileName
-    /// The text that the broker appends to the first line of the file `.martlet_registration`, to record that the log
-    /// directory has a journal. That file stores the broker's registration with the controller.
+    /// The marker that shows that a log directory has a journal. The broker appends this marker to the first line of
+    /// `.martlet_registration`, which is the file that stores the broker's registration with the controller.
     public static let registrationSuffix = " journal"
     private static let version: UInt8 = 0
 
@@ -103,8 +103,8 @@ public struct JournalFile: Sendable {
         try onDisk { () throws(FileError) in try file.reset(to: empty, on: fileSystem) }
     }
 
-    /// Calls `body` for each group of entries that the journal has not released yet, oldest first. A group holds the
-    /// entries of one sync. Returns true if the journal is damaged.
+    /// Reads the entries that the journal still retains, oldest first. Calls `body` once for each group of entries that
+    /// were written and synced together. Returns true if the journal is damaged.
     func forEachGroup(_ body: ([JournalEntry]) throws(LogError) -> Void) throws(LogError) -> Bool {
         guard let header else { return false }
         return try forEachGroup(under: header, body)
@@ -123,10 +123,12 @@ public struct JournalFile: Sendable {
         return scanner.isDamaged
     }
 
-    /// Returns a header for an empty journal that reuses the initialized part of this file's ring buffer, so that the
-    /// file need not grow again. The result is a copy of the header `empty`. That header has a new random salt, which
-    /// makes the old entries in the ring buffer invalid. Returns `empty` unchanged if the journal is damaged, or if the
-    /// journal's capacity or format has changed.
+    /// Returns a copy of the header `empty` that reuses the initialized part of this file's ring buffer, so that the
+    /// file need not grow again. Returns `empty` unchanged if the journal is damaged, or if the journal's capacity or
+    /// format has changed.
+    ///
+    /// - Parameter empty: The header of an empty journal. Its new random salt makes the old entries in the ring buffer
+    ///   invalid.
     func keepingRing(in empty: JournalHeader) throws(LogError) -> JournalHeader {
         guard let header, header.capacity == empty.capacity, header.salt != empty.salt,
             header.initializedBytes > 0,
@@ -135,8 +137,9 @@ public struct JournalFile: Sendable {
         else { return empty }
         var kept = empty
         kept.initializedBytes = header.initializedBytes
-        // The next startup will scan the ring buffer from the start position in the new header, which differs from the
-        // old position. Run that scan now, and reuse the ring buffer only if the scan finds neither damage nor entries.
+        // The next startup will scan the ring buffer with the header `kept`, whose start position differs from the old
+        // header's start position. Run the same scan now. Reuse the ring buffer only if the scan finds no damage and no
+        // entries.
         var hasGroups = false
         return try forEachGroup(under: kept) { _ in hasGroups = true } || hasGroups ? empty : kept
     }
@@ -145,8 +148,8 @@ public struct JournalFile: Sendable {
     /// `empty.initializedBytes` bytes remain after the header. The caller must have replayed the journal's entries and
     /// synced the segments.
     mutating func reset(to empty: JournalHeader, on fileSystem: any FileSystem) throws(FileError) {
-        // Write the header first, because the journal counts as damaged if the file is shorter than the size in its
-        // header.
+        // Write the new header before truncating the file. The old header may state a larger size, and a journal file
+        // that is shorter than its header states counts as damaged.
         try file.write([nextHeaderBlock(empty)], at: 0)
         try sync()
         let size = Int64(JournalHeader.blockSize + empty.initializedBytes)

@@ -8,27 +8,29 @@ public import Ports
 ///
 /// The caller must sync `unsyncedPaths`, and handle `unmatchedLogs` and `isDamaged`, before it resets the journal.
 public struct JournalReplay: Sendable {
-    /// A function that reads the manifest file of the log at `logPath`, and returns the fields that the replay needs.
-    /// The function returns nil if the log has no valid manifest file.
+    /// A function that reads the manifest file of the log at `logPath`. It returns the log's identity and the position
+    /// up to which the log is synced, or nil if the log has no valid manifest file.
     public typealias TargetReader = (_ logPath: String) throws(LogError) -> ReplayTarget?
 
     /// The journal entries of one log that the journal replay could not write to that log's segments.
     public struct UnmatchedLog: Sendable {
         public enum Cause: Sendable {
-            /// The partition log of the journal entries was not found: no log has a valid manifest file with the log ID
-            /// that the entries contain. This is normal after Apache Kafka has used the directory, or after the log was
-            /// deleted.
+            /// The replay cannot find the partition log to which the journal entries belong. The entries contain a log
+            /// ID, but no valid manifest file has that ID. This is normal after Apache Kafka has used the directory, or
+            /// after the log was deleted.
             case noManifest
             /// The partition log contradicts the journal entries in one of two ways:
-            /// - The log has been truncated fewer times than the entries state, so the log may be an outdated copy.
-            /// - The log has different record batches at the file positions of the entries.
+            /// - Both the log and the entries store how often the log was truncated, and the log's count is lower. The
+            ///   log may therefore be an outdated copy.
+            /// - The log has other record batches than the entries at the same file positions.
             case conflict
         }
 
-        /// The identity of the partition log, according to the journal entries that could not be written.
+        /// The identity of the partition log, as recorded in the journal entries that the replay could not write to
+        /// that log.
         ///
-        /// The identity includes a generation, which counts the log's truncations. If the entries have different
-        /// generations, this property holds the highest generation.
+        /// The identity includes the log's generation, which is the number of times that the log was truncated. If the
+        /// entries record different generations, this property holds the highest generation.
         public internal(set) var source: JournalEntry.Source
         public internal(set) var offsets: Range<Offset>
         public let cause: Cause

@@ -2,9 +2,13 @@ internal import Journaling
 internal import Model
 internal import Ports
 
-/// The search for the partition log that a journal entry belongs to. The log may no longer be at its original path. It
-/// may have been renamed for a deletion, moved into the store that keeps removed records for an operator, restored
-/// under another name, or moved to another log directory by an operator.
+/// A helper that finds the partition log to which a journal entry belongs. The log may no longer be at its original
+/// path, for one of these reasons:
+///
+/// - The log was renamed in order to be deleted.
+/// - The log was moved to the set-aside store, which keeps removed records so that an operator can export them.
+/// - The log was restored under another name.
+/// - An operator has moved the log to another log directory.
 struct LogLocator {
     enum Location {
         case found(path: String, ReplayTarget)

@@ -13,7 +13,8 @@ struct LogReplay {
     /// The offset after the last batch that the replay has written to the log.
     private(set) var end: Offset?
     private(set) var writtenSegments: [String] = []
-    /// The log's partition if the replay has found batches in the journal that a segment lacked, and otherwise nil.
+    /// The partition of this log. The value is nil unless the replay has found batches in the journal that were missing
+    /// from the log's segments.
     private(set) var restoredPartition: TopicPartition?
     private(set) var unmatched: JournalReplay.UnmatchedLog?
 
@@ -42,9 +43,10 @@ struct LogReplay {
         }
     }
 
-    /// Records a journal entry that the replay cannot write to its log. Each truncation of a log starts a new
-    /// *generation* and invalidates the earlier entries, so this method keeps only the entries of the newest
-    /// generation.
+    /// Remembers a journal entry that the replay cannot write to its log.
+    ///
+    /// Each entry has a generation number, which increases whenever the log is truncated. A truncation invalidates all
+    /// earlier entries, so this method keeps only the entries with the highest generation number.
     private mutating func addUnmatched(
         _ entry: JournalEntry, _ cause: JournalReplay.UnmatchedLog.Cause
     ) {

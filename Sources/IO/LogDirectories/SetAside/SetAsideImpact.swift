@@ -1,8 +1,8 @@
 /// The node's assessment of whether the records of a set-aside entry were committed.
 public enum SetAsideImpact: String, Hashable, Sendable, CaseIterable {
     /// Records were lost: segment files or the journal were missing at startup, and the replica then became the leader
-    /// without these records. Unlike other entries in the store for removed records, this entry contains no records. It
-    /// exists only to report the loss.
+    /// without these records. A set-aside entry normally holds a copy of records that were removed from a log. An entry
+    /// with this impact holds no records, and exists only to report the loss.
     case lost
     /// Committed records may have been removed from the log. Either there is evidence that the removed records were
     /// committed, or an unclean leader election may have discarded committed records. The partition may no longer have

@@ -110,10 +110,12 @@ public final class SegmentRewriteJob: Sendable {
             do throws(LogError) {
                 if case .ready(let group, _) = try outcome.get() {
                     state.isSwapPrepared = true
-                    // Before the new segment replaces the old segments, record in the log's manifest file that the old
-                    // segments no longer count as synced. Skip this step if the new segment only fills in missing
-                    // records, because no synced bytes change in that case. The unchanged manifest file lets recovery
-                    // still detect the missing records after a crash.
+                    // Record in the log's manifest file that the old segments are about to be replaced, so that
+                    // recovery does not report the replacement as data loss.
+                    //
+                    // Skip this step for a repair that only restores lost records (`producers` is then set). Such a
+                    // repair changes no synced bytes, and recovery must still detect the loss if the broker crashes
+                    // during the repair.
                     if group.producers == nil { try manifest.beginSwap(of: group.offsets) }
                     try group.prepareSwap(on: fileSystem)
                 }

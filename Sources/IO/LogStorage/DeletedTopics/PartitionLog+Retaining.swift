@@ -14,17 +14,17 @@ extension PartitionLog {
     ) throws(LogError) -> (path: String, state: DeletedLogState)? {
         guard isOnDisk else { return nil }
         var state = DeletedLogState(of: self, highWatermark: highWatermark)
-        // The topic may have been deleted and restored once before. If a crash interrupted that restoration, the log
-        // was opened without its checkpointed offsets, so its current offsets may be too low. The manifest then still
-        // has the offsets from the first deletion. Use these offsets if they are higher.
+        // Use the offsets that the manifest file still has from an earlier deletion of this topic, if these offsets are
+        // higher. They remain in the file if a crash interrupted the undeletion of the topic. After such a crash, the
+        // log was opened without its checkpointed offsets, so its current offsets may be too low.
         if let earlier = local.manifest.head.retained, earlier.logEndOffset == state.logEndOffset {
             state.logStartOffset = max(state.logStartOffset, earlier.logStartOffset)
             state.cleanedUpTo = max(state.cleanedUpTo, earlier.cleanedUpTo)
             state.highWatermark = max(state.highWatermark, earlier.highWatermark)
         }
-        // The rename must succeed even on a full disk, so that a new topic can reuse the name. A failure to store the
-        // log's offsets in the manifest file is therefore tolerated. Without the stored offsets, an undeletion verifies
-        // the whole log.
+        // Tolerate a failure to store the log's offsets in the manifest file. The log's directory must be renamed even
+        // on a full disk, so that a new topic can reuse the deleted topic's name. If the offsets are not stored and the
+        // topic is later undeleted, the broker verifies the whole log.
         local.manifest.edit { [state] in $0.retained = state }
         try local.storeManifestIfPossible(by: .nextCheckpoint)
         return try renameForDeletion(deletedTopic.uuid).map { (path: $0, state: state) }

@@ -20,8 +20,8 @@ public struct LeaderEpochCache: Hashable, Sendable {
     public private(set) var entries: [Entry] {
         didSet { latest = entries.last }
     }
-    /// The latest leader epoch and its start offset, or nil if the log has had no leader yet. Appends and most fetches
-    /// need only this copy of the last entry, which saves them a cache miss.
+    /// The latest leader epoch and its start offset, or nil if the log has had no leader yet. This value is a copy of
+    /// the last element of `entries`. Appends and most fetches read only the copy, which avoids a CPU cache miss.
     public private(set) var latest: Entry?
 
     public init(_ entries: [Entry] = []) {

@@ -43,8 +43,9 @@ struct ClosedLogs {
         }
         if let obstacle = HandOverObstacle(log) { obstacles.append(obstacle) }
         if handOver.acceptsLoss, !log.health.damagedRanges.isEmpty {
-            // The operator accepts the loss, so reopen the log and discard its corrupt record batches. Otherwise Kafka
-            // would truncate the log at the first corrupt batch.
+            // The operator accepts the loss of the corrupt record batches, so reopen the log and discard these batches.
+            // The log is being handed over to Apache Kafka, which would otherwise truncate it at the first corrupt
+            // batch.
             try log.close()
             try directory.forgetRegistration()
             history.wasCleanShutdown = false

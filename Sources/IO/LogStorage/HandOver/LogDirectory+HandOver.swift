@@ -1,18 +1,20 @@
 public import Model
 internal import Ports
 
-/// The last step of the hand-over to Apache Kafka, which a clean shutdown and the offline commands share.
+/// The last step in making a log directory ready for Apache Kafka. Both a clean shutdown and the offline commands
+/// perform this step.
 extension LogDirectory {
-    /// Removes the `KafkaGuard` subdirectory, so that Apache Kafka can start on the log directory. If the log directory
-    /// is not ready for Kafka, this method keeps the guard and returns the reasons. Blocks on disk I/O.
+    /// Removes the `KafkaGuard` subdirectory, which prevents Apache Kafka from starting on the log directory. If the
+    /// log directory is not ready for Kafka, this method keeps the subdirectory and returns the reasons. Blocks on disk
+    /// I/O.
     ///
     /// The caller must have closed the logs, written the checkpoint files and emptied the journal.
     ///
     /// - Parameters:
     ///   - closedLogs: The logs that the caller has closed. The set includes the future logs of suspended moves between
     ///     log directories.
-    ///   - known: The problems in the closed logs that the caller has already found, and that must keep Kafka from
-    ///     starting.
+    ///   - known: The problems that the caller has already found in the closed logs. Any such problem means that the
+    ///     log directory is not ready for Kafka.
     ///   - directories: The paths of the node's readable log directories.
     public func removeGuard(
         afterClosing closedLogs: Set<TopicPartition>, unless known: [HandOverObstacle],
@@ -36,8 +38,8 @@ extension LogDirectory {
             }
         }
         guard obstacles.isEmpty else { return obstacles }
-        // The loop above may have removed future logs. Make these removals durable now, because Kafka can start as soon
-        // as the guard is removed.
+        // The loop above may have removed future logs. Make these removals durable first, because removing `kafkaGuard`
+        // allows Apache Kafka to start on this directory.
         try syncing { () throws(FileError) in try fileSystem.syncDirectory(path) }
         try kafkaGuard.remove()
         return []

@@ -23,13 +23,14 @@ public struct OfflineHandOver {
         /// The directory is now ready for Apache Kafka. `accepted` lists the cases of lost records that the operator
         /// has chosen to tolerate (see `acceptsLoss`).
         case ready(restoredLogCount: Int, accepted: [HandOverObstacle])
-        /// The directory is not ready for Apache Kafka, so it keeps the `KafkaGuard` that prevents Kafka from starting.
-        /// The journal and the checkpoint files are kept, so that a Martlet broker can repair the logs.
+        /// The directory is not ready for Apache Kafka. The subdirectory that prevents Kafka from starting
+        /// (`KafkaGuard`) therefore stays in place. The journal and the checkpoint files are also kept, so that a
+        /// Martlet broker can repair the logs.
         case guarded([HandOverObstacle])
         case failed(LogError)
     }
 
-    /// True if an operator accepts that Kafka starts without the records that a directory has lost.
+    /// True if the operator allows Apache Kafka to start even though a log directory has lost records.
     public var acceptsLoss = false
     /// True if the node uses tiered storage. A log may then have remote segments that the log's local manifest file
     /// does not list.
@@ -71,9 +72,9 @@ public struct OfflineHandOver {
         forEachPendingDirectory { run, directory, id throws(LogError) in
             try run.replayJournal(of: directory, id)
         }
-        // When a future log replaces a partition's old log, the old log's directory is first renamed. That new name is
-        // the only proof that the future log is complete. Therefore finish the replacements in all log directories
-        // before removing any old log.
+        // Finish replacing old logs with their future logs in all log directories before removing any old log. A
+        // replacement begins by renaming the old log's directory, and that renamed directory is the only proof that the
+        // future log is complete.
         forEachPendingDirectory { run, directory, _ throws(LogError) in
             try run.completeSwaps(in: directory)
         }
@@ -110,9 +111,13 @@ public struct OfflineHandOver {
         replayedJournals.insert(id)
     }
 
-    /// Returns true if the directory has logs that Martlet has written, but has neither a journal nor a guard, and
-    /// nothing shows that Martlet has stopped cleanly or that Apache Kafka has used the logs since. A copy of only the
-    /// partition directories looks like that, and may lack the records that were in the journal.
+    /// Returns true if the log directory looks like an incomplete copy, in which only the partition directories were
+    /// copied. Such a copy may lack the records that were in the journal. All of these conditions must hold:
+    ///
+    /// - The directory has logs that Martlet has written.
+    /// - The journal is missing, and so is the `KafkaGuard`, which keeps Apache Kafka from starting.
+    /// - There is no sign of a clean shutdown.
+    /// - There is no sign that Apache Kafka has used the logs after Martlet.
     private func isIncompleteCopy(_ found: LogDirectory.Contents, of directory: LogDirectory)
         -> Bool
     {

@@ -9,7 +9,8 @@ internal import Records
 /// transaction index becomes durable together with its batches.
 ///
 /// The task accepts the other replica's batches only if they have a record for every offset. One task writes at most
-/// `segment.bytes`. If offsets are still missing afterwards, the log represents them by a segment that has no files.
+/// `segment.bytes`, so it may restore only a part of the missing records. The log keeps an empty placeholder segment
+/// for the offsets that are still missing.
 struct MissingRecordsRepairTask: SegmentRewriteTask {
     private enum Phase {
         case awaitingBatches
@@ -33,8 +34,9 @@ struct MissingRecordsRepairTask: SegmentRewriteTask {
     /// The next offset to write.
     private(set) var verifiedUpTo: Offset
 
-    /// Creates a task that restores the missing records that the segment `placeholder` represents.
+    /// Creates a task that restores a range of missing records.
     ///
+    /// - Parameter placeholder: The segment that stands in for the missing records in the log.
     /// - Parameter isCompacted: True if compaction may have removed some of the missing records from this log. The task
     ///   then rejects the batches of other replicas, because these batches could bring back keys that were deleted
     ///   (docs/design/storage.md).

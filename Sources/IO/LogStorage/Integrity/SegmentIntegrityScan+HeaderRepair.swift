@@ -4,9 +4,11 @@ internal import Records
 
 extension SegmentIntegrityScan {
     private typealias Patch = BatchHeaderRepair.Patch
-    /// Repairs the segment's first corrupt batch in place, if that batch passes its CRC check and the correct value
-    /// of its corrupt field is known. Returns true after a repair. This is the last resort if no other replica has the
-    /// batch. Blocks on disk I/O.
+    /// Repairs a corrupt header field of the segment's first corrupt batch in place. Returns true after a repair.
+    ///
+    /// The CRC does not cover all header fields. A repair is possible only if the batch passes its CRC check, and the
+    /// correct value of the field is known. This repair is the last resort if no other replica has the batch. Blocks on
+    /// disk I/O.
     public func repairHeader() throws(LogError) -> Bool {
         let (path, fileSystem) = (path, fileSystem)
         let file = try onDisk { () throws(FileError) in try fileSystem.open(path, .readWrite) }

@@ -70,8 +70,9 @@ struct SegmentRepairTask: SegmentRewriteTask {
     /// The last batch read from the local segment, which is not written yet. The repair writes it once the next batch
     /// is found not to overlap its offsets.
     private var held: RecordBatchView?
-    /// A checksum of the base offsets and leader epochs of the batches that the repair has written. It covers only the
-    /// parts of the segment that have offset gaps. `finish` compares it with the checksum in the log's manifest.
+    /// A checksum of the base offsets and leader epochs of the batches that the repair has written. The checksum
+    /// includes only the batches in those parts of the segment that have offset gaps. `finish` compares this checksum
+    /// with the checksum that the log's manifest file stores for the same parts.
     private var sparseDigest: UInt64 = 0
 
     /// - Parameters:
@@ -176,8 +177,9 @@ struct SegmentRepairTask: SegmentRewriteTask {
         let start = scanner.position
         var scanner = scanner
         var lost = suspect.map { [CorruptBatchIdentity($0)] } ?? []
-        // The expected base offset of the next batch. This offset is known as long as the preceding batches have no
-        // offset gaps and pass their CRC check, because the CRC covers the number of offsets in a batch.
+        // The expected base offset of the next batch, or nil if it is unknown. The loop computes this offset by adding
+        // the number of offsets in each batch. The result is reliable only while the batches have no offset gaps and
+        // pass their CRC check, which covers that number.
         var nextOffset: Offset? = suspect?.nextOffset ?? expected
         while lost.count <= Self.maxCorruptBatches, let corruptHeader = try scanner.header() {
             let batch = try scanner.batch(corruptHeader)

@@ -11,10 +11,10 @@ public struct JournalRecovery: Sendable {
     /// The logs that have *stranded* journal entries. The replay could not write these entries to their log, and the
     /// entries may be the only copy of acknowledged records.
     private var strandedLogs: [JournalReplay.UnmatchedLog] = []
-    /// The end offset of the journal entries that the replay could not write to a log (see `strandedLogs`). The key is
-    /// the path of the log.
+    /// For each log in `strandedLogs`, the end offset of the batches that the journal replay could not write to that
+    /// log. The key is the path of the log.
     private var strandedEnds: [String: Offset] = [:]
-    /// The logs that have no manifest file but that the journal replay has still appended records to.
+    /// The logs to which the journal replay has appended records although they have no manifest file.
     private var continuedLogs: [(partition: TopicPartition, log: LastSegmentReplay)] = []
 
     /// Replays the journal of the log directory `directory`.
@@ -58,9 +58,10 @@ public struct JournalRecovery: Sendable {
                 continue
             }
             if log.cause == .noManifest {
-                // A log syncs its topic ID before it writes its first journal entry. A partition directory without a
-                // topic ID therefore normally belongs to a newer log, so skip these journal entries as obsolete. But do
-                // not draw that conclusion if the checkpoint files show that the partition had records.
+                // A log syncs its topic ID to its directory before it writes its first journal entry. If the directory
+                // has no topic ID, the partition was therefore normally recreated after these journal entries were
+                // written. Skip the entries in that case, unless the checkpoint files show that the partition had
+                // records.
                 guard recoveryPoints[name] ?? .zero < end,
                     try topicID(ofLogAt: path).map({ $0 == log.source.topicID }) ?? isCheckpointed,
                     try !ReadOnlyLog(in: path, on: fileSystem).reaches(end)

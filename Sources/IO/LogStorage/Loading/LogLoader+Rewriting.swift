@@ -38,7 +38,7 @@ struct BatchRewriter {
         if range.count >= LogLimits.scanWindow { try write() }
     }
 
-    /// Writes the added batches.
+    /// Writes the batches that `add` has collected back to their original position in the segment file.
     mutating func write() throws(LogError) {
         guard !batches.isEmpty else { return }
         try onDisk { () throws(FileError) in try file.write(batches, at: Int64(range.lowerBound)) }
@@ -57,8 +57,9 @@ extension LogLoader {
     func rewriteUnprovenFiles(_ examined: [Examined], recoveryPoint: Offset) throws(LogError) {
         guard !history.wasCleanShutdown else { return }
         local.manifest.requireRewriteOfHead()
-        // A log without a recovery point may never have synced its `partition.metadata` file, so rewrite that file. The
-        // file need not stay open, because the log's first flush syncs the file by its path.
+        // If the log has no recovery point, its `partition.metadata` file may never have been synced. Rewrite the file,
+        // so that the next sync writes it to disk. The log's first flush reopens the file to sync it, so the file need
+        // not stay open here.
         if recoveryPoint == .zero { try rewrite(PartitionMetadataFile.name) }
         var names: [String] = []
         let end = examined.last?.scan.end.offset ?? .zero
@@ -68,14 +69,14 @@ extension LogLoader {
         }
         for item in examined where item.scannedFrom != nil {
             let base = item.task.baseOffset
-            // Rewrite the producer snapshot at the segment's base offset. Once the earlier segments are deleted, that
-            // snapshot is the only source of their producer state.
+            // The producer snapshot at the segment's base offset may not have reached the disk, so rewrite and sync it.
+            // Once the earlier segments are deleted, their producer state exists only in that snapshot.
             if base >= recoveryPoint, log.snapshots.contains(base) {
                 names.append(SegmentFileName(base, .producerSnapshot).description)
             }
             guard item.task.nextSegment != nil else { continue }
-            // The two index files need no sync here. The loader later seals this segment again, so the first flush
-            // after the log is opened syncs these files.
+            // The two index files need no sync here. The loader later seals this segment again, which adds both files
+            // to the log's first flush.
             try rewrite(SegmentFileName(base, .offsetIndex).description)
             try rewrite(SegmentFileName(base, .timeIndex).description)
         }

@@ -45,17 +45,19 @@ extension LogLoader {
         let offsets = end.flatMap { $0 > point.offset ? point.offset..<$0 : nil }
         let reason: RemovalReason = isLoss ? .corruption : .tornWrite(hasValidBatches: end != nil)
         if !removed.isEmpty || !moved.isEmpty, decideRemoval(of: offsets, reason) {
-            // Save the truncated bytes for an operator, in a file that is named after the offset `first`. The later
-            // segments are moved into the same directory as that file. `point.offset` may be corrupt, so keep `first`
-            // below the base offsets of these segments to avoid a file name collision.
+            // Save the truncated bytes in a file for an operator. The later segments are moved into the same directory.
+            //
+            // The file is named after the offset `first`, and each segment is named after its base offset.
+            // `point.offset` may be corrupt, so keep `first` below these base offsets. The names could otherwise
+            // collide.
             let first = max(
                 point.segment,
                 min(point.offset, moved.first.map { $0.baseOffset - 1 } ?? point.offset))
             let tail = log.tail(
                 first..<max(first, end ?? first), copying: removed, of: segment, moving: moved)
-            // With `DamagePolicy.keep`, the removed records do not count as lost yet, because this replica can fetch
-            // them again from the leader. The replica reports a loss only if it becomes the leader before it has
-            // fetched them.
+            // If the policy is `DamagePolicy.keep`, do not report the truncated records as lost yet, because this
+            // replica can fetch them again from the leader. The loss is reported later if this replica becomes the
+            // leader before it has fetched the records.
             let wasCommitted = policy != .keep && (isLoss || point.offset < committedEnd)
             let destination = try setAside(tail, wasCommitted ? .committed : .possiblyCommitted)
             for segment in moved.reversed() { try log.moveLogFile(of: segment, to: destination) }
@@ -86,9 +88,11 @@ extension LogLoader {
 
     // MARK: Logs without another replica
 
-    /// Corrects the corrupt batch headers whose original bytes can be derived from the manifest or from the neighboring
-    /// batches. If an operator has accepted data loss, this method also corrects flipped bits that were located only by
-    /// means of the batch's CRC. Returns true if a file has changed.
+    /// Corrects corrupt batch headers whose original bytes can be derived from the manifest or from the neighboring
+    /// batches. Returns true if a file has changed.
+    ///
+    /// A flipped bit can also be found by testing which change makes the batch pass its CRC check. Such a correction is
+    /// a guess, so this method applies it only if an operator has accepted data loss.
     func correctHeaders(_ examined: [Examined]) throws(LogError) -> Bool {
         guard mayCorrect, policy == .keepAll else { return false }
         for item in examined where !item.corrections.isEmpty {
@@ -196,7 +200,8 @@ extension LogLoader {
 
     // MARK: Setting bytes aside
 
-    /// Copies the damaged `bytes` of the batch at `offset` to the set-aside store, for later diagnosis.
+    /// Saves a copy of the damaged `bytes` of the batch at `offset`, for later diagnosis. The copy goes into the
+    /// set-aside store, which keeps removed data for an operator.
     private func keepForDiagnosis(_ bytes: Range<Int>, of segment: Segment, at offset: Offset)
         throws(LogError)
     {

@@ -32,9 +32,9 @@ extension LogLoader {
             return try log.truncateFully(andStartAt: log.logStartOffset, now: now)
         }
         try restoreOffsets(evidence, recoveryPoint: recoveryPoint)
-        // Verify each transaction index for which the manifest has no digest. Do so too if the manifest was lost. The
-        // exception is a log that Apache Kafka wrote last, which is not expected to have a manifest. Trust the
-        // transaction indexes of such a log, so that startup need not read the whole log.
+        // Decide whether to verify the transaction indexes for which the manifest has no digest. Verify them if the log
+        // has a manifest, or if its manifest was lost. A log that Apache Kafka wrote last is not expected to have a
+        // manifest. Trust the indexes of such a log, so that startup need not read the whole log.
         let verifiesUnclaimedIndexes =
             evidence.manifest != nil || log.recoveryReport.manifestDamage != nil
         try restoreProducers(
@@ -224,10 +224,11 @@ extension LogLoader {
         guard log.configuration.tracksProducers else { return }
         let findings = Dictionary(
             uniqueKeysWithValues: examined.map { ($0.segment.baseOffset, $0) })
-        // Rebuild the transaction indexes of the segments in which the recovery scan began below `replayStart`. The
-        // scan has removed the index entries of all batches that it read. The replay of the producer state restores
-        // these entries, but only from `replayStart` on. The replay cannot start earlier than the end of the last
-        // offset range whose records may be missing.
+        // The recovery scan has removed the transaction index entries of all batches that it read. Replaying the
+        // producer state restores only the entries from `replayStart` on. If the scan of a segment began below
+        // `replayStart`, that segment's index must therefore be rebuilt separately.
+        //
+        // The replay cannot start before the end of the last offset range whose records may be missing.
         let replayStart = max(
             tailStart, local.segments.last(where: \.isMissing)?.nextOffset ?? .zero,
             log.unconfirmedGaps.last?.upperBound ?? .zero)
@@ -281,9 +282,9 @@ extension LogLoader {
                 local.spansChanged()
             }
         }
-        // The manifest's `lastSyncedSegment` can be higher than the base offset of the active segment. This happens if
-        // it names a segment whose file was never created. Lower the value in that case, because a journal replay would
-        // otherwise ignore the entries for the active segment.
+        // The manifest's `lastSyncedSegment` can refer to a segment that is newer than the active segment, if the file
+        // of that newer segment was never created. A journal replay would then ignore the entries for the active
+        // segment. To prevent that, lower `lastSyncedSegment` to the base offset of the active segment.
         let isAhead = local.manifest.head.lastSyncedSegment > log.active.baseOffset
         if isAhead { local.manifest.edit { $0.lastSyncedSegment = log.active.baseOffset } }
         try local.storeManifestIfPossible(by: isAhead ? .nextFlush : .nextCheckpoint)

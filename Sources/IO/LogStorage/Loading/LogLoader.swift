@@ -28,7 +28,7 @@ struct LogLoader {
     var fileSystem: any FileSystem { log.fileSystem }
     var local: LocalLog { log.local }
 
-    /// The findings about one segment.
+    /// A segment together with the results of checking it while the log is loaded.
     struct Examined {
         let segment: Segment
         let task: SegmentExamination
@@ -38,9 +38,11 @@ struct LogLoader {
         var corrections: [(patch: BatchHeaderRepair.Patch, offset: Offset)] = []
     }
 
-    /// Loads the log from the files with these `names`, and returns nil on success. If the loader has corrected batches
-    /// or removed segments, this method returns an offset instead. The caller must then load a new `PartitionLog`, with
-    /// that offset as `rescanOffset`.
+    /// Loads the log from the files with these `names`.
+    ///
+    /// - Returns: Nil if the log is loaded. If the loader has corrected batches or removed segments, the caller must
+    ///   load the log again into a new `PartitionLog`. The result is then the offset from which that next load must
+    ///   verify all batches (`rescanOffset`).
     func load(_ names: [String]) throws(LogError) -> Offset? {
         let contents = try local.manifest.load(
             syncingBy: history.wasCleanShutdown ? .nextCheckpoint : .nextFlush)
@@ -80,7 +82,8 @@ struct LogLoader {
         return nil
     }
 
-    /// Returns true if there is evidence that the log once had a durable manifest file.
+    /// Returns true if there is evidence that the log's manifest file was synced to disk at some time in the past. The
+    /// manifest file lists the batches that the log must contain.
     ///
     /// - Parameter names: The names of the files that are in the log's directory now.
     private func hadManifest(_ names: [String]) -> Bool {
@@ -227,8 +230,8 @@ struct LogLoader {
         for offsets in plan.missing { try log.insertPlaceholder(for: offsets, now: now) }
         if let point = plan.truncationPoint { log.active.spans = try log.active.spans(upTo: point) }
         restoreClaims(evidence, plan)
-        // Store the data loss durably in the manifest before truncating. The truncation removes the damaged bytes,
-        // which are the evidence of that loss.
+        // If the log has lost records, write that fact durably to the manifest file before truncating the log. The
+        // truncation removes the damaged bytes, which are the evidence of the loss.
         if plan.loss != nil { try local.storeWithdrawal(by: .now) }
         if let point = plan.truncationPoint {
             try cutLog(
@@ -259,14 +262,14 @@ struct LogLoader {
         }
     }
 
-    /// Restores two in-memory values after recovery has decided which segments the log keeps: the position up to which
-    /// the log is synced, and the description of any data loss (`log.loss`).
+    /// Restores the log's in-memory state about how far the log is synced and about any data loss (`log.loss`). Call
+    /// this method after recovery has decided which segments the log keeps.
     private func restoreClaims(_ evidence: RecoveryEvidence, _ plan: RecoveryPlan) {
         let (stored, end) = (evidence.manifest, log.active.spans.end)
         log.loss = plan.loss?.merged(with: local.manifest.head.loss) ?? local.manifest.head.loss
-        // A gap between segments can come from compaction or from a lost segment. Remember such gaps, so that the
-        // broker can later compare them with another replica. If this recovery does not repair segments, skip that
-        // check and assume that no records are missing in the gaps.
+        // An offset gap between segments can come from compaction or from a lost segment. Remember such gaps, so that
+        // the broker can later ask another replica whether records are missing. If segment repair is disabled for this
+        // recovery, remember no new gaps and assume that no records are missing.
         let unconfirmed = salvage?.repairsSegments == true ? plan.unconfirmedOffsets : nil
         local.unconfirmedOffsets = local.manifest.head.unconfirmedOffsets ?? unconfirmed
         // The manifest normally records whether the log uses tiered storage. If the manifest is missing, assume that

@@ -23,14 +23,14 @@ struct LogScanner {
     /// The leader epoch of the last valid batch that the scanner has read.
     private var epoch: LeaderEpoch?
 
-    /// The corrections of corrupt batch headers that the scanner has derived from the CRC or from the manifest. Each
-    /// correction has the offset of its batch.
+    /// The corrections for corrupt batch headers, each with the offset of the affected batch. The scanner derives a
+    /// correction from the batch's CRC, or from the manifest file, which lists the batches that the log must contain.
     private(set) var corrections: [(patch: BatchHeaderRepair.Patch, offset: Offset)] = []
     /// A description of the first invalid batch.
     private(set) var firstFault: String?
 
-    /// Creates a scanner for the segment's file. The scan starts at the segment's current end in memory. Call
-    /// `Segment.resume` first, which moves that end back to the position at which the scan must start.
+    /// Creates a scanner for the segment's file. The scan starts at the position `segment.end`. Call `Segment.resume`
+    /// first to set that position.
     init(
         _ segment: Segment, _ task: SegmentExamination, fileSize: Int, indexInterval: Int,
         checkpointedEpoch: @escaping (Offset) throws(LogError) -> LeaderEpoch?
@@ -90,7 +90,8 @@ struct LogScanner {
         try rewriter.write()
     }
 
-    /// Returns true if a batch with a valid CRC has a base offset and a leader epoch that are valid at its position.
+    /// Returns true if the batch's base offset and leader epoch are plausible at the scanner's current position in the
+    /// log. The caller must already have verified the batch's CRC.
     private func isInPlace(_ header: RecordBatchHeader) throws(LogError) -> Bool {
         guard header.baseOffset >= point.offset, isWithinSegment(header.nextOffset) else {
             return false
@@ -120,7 +121,8 @@ struct LogScanner {
         point.offset + Int64(header.lastOffsetDelta) + 1
     }
 
-    /// Assesses the leader epoch of the batch at the current position, whose CRC is valid.
+    /// Decides whether the leader epoch of the current batch is plausible, by comparing it with the epochs of the
+    /// neighboring batches. The batch must have a valid CRC.
     private func assessEpoch(of header: RecordBatchHeader) throws(LogError)
         -> EpochNeighbors.Verdict
     {
@@ -183,12 +185,12 @@ struct LogScanner {
     }
 
     /// Returns a `Fault` for a corrupt range that starts at the scanner's current position. Returns nil if the range
-    /// would end outside the segment or beyond `claim`.
+    /// would end outside the segment or beyond the end of `claim`.
     ///
     /// - Parameter position: The byte position at which the range ends.
     /// - Parameter offset: The offset at which the range ends.
-    /// - Parameter claim: The consecutive batches that the log's manifest file lists as synced at the scanner's
-    ///   position.
+    /// - Parameter claim: The manifest file's entry for the scanner's position. The entry describes a sequence of
+    ///   batches that were synced to disk.
     private func damage(upTo position: Int, _ offset: Offset, _ claim: LocatedSpan?) -> Fault? {
         guard offset > point.offset, isWithinSegment(offset),
             position <= claim?.end.position ?? position,
@@ -242,9 +244,9 @@ struct LogScanner {
             }
             return fault
         }
-        // The log's manifest file does not record the offset gap before this batch. A batch that follows a gap is
-        // acknowledged only after the gap is recorded. This batch was therefore never acknowledged, so treat it as a
-        // torn write.
+        // If this batch follows an offset gap that the log's manifest file does not record, treat the batch as a torn
+        // write. Such a batch was never acknowledged, because the log records a gap before it acknowledges the batch
+        // after that gap.
         if claim == nil, header.baseOffset > point.offset, header.nextOffset > task.gapEnd,
             header.nextOffset <= followingOffset ?? header.nextOffset
         {
@@ -324,10 +326,10 @@ struct LogScanner {
         return try isZeroed(firstPart)
     }
 
-    /// Returns true if a whole disk sector between the start of the invalid batch and `end` contains only zeros.
+    /// Returns true if a disk sector between the start of the invalid batch and `end` contains only zeros.
     ///
-    /// The batch may start in the middle of a sector. For that sector, the method checks only the bytes from the start
-    /// of the batch on. It ignores that sector if these bytes do not include the batch's whole length field.
+    /// If the batch starts in the middle of a sector, the bytes before the batch are not checked. The rest of that
+    /// first sector counts only if it is long enough to include the batch's whole length field.
     private func hasZeroedSector(upTo end: Int) throws(LogError) -> Bool {
         var part = point.position..<Self.sectorEnd(after: point.position)
         while part.upperBound <= end {
@@ -337,11 +339,13 @@ struct LogScanner {
         return false
     }
 
-    /// Returns true if a power failure can explain the invalid batch: the file ends within the batch, or the bytes up
-    /// to `end` include a part of a sector that was never written and therefore reads as zeros.
+    /// Returns true if a power failure can explain the invalid batch. That is the case if the file ends within the
+    /// batch. It is also the case if the bytes up to `end` include part of a sector that was never written and
+    /// therefore reads as zeros.
     ///
-    /// A zeroed sector counts even if a flipped bit can explain the batch too. That explanation can be a coincidence:
-    /// in a batch of one megabyte, about one in 500 zeroed sectors changes the CRC as a single flipped bit would.
+    /// If both a zeroed sector and a flipped bit can explain the invalid batch, this method assumes a power failure,
+    /// because the flipped bit may fit only by coincidence. In a batch of one megabyte, about one in 500 zeroed sectors
+    /// changes the CRC in the same way as a single flipped bit.
     private func isTornWrite(
         _ repair: BatchHeaderRepair, _ patch: BatchHeaderRepair.Patch?, upTo end: Int
     ) throws(LogError) -> Bool {

@@ -2,9 +2,10 @@ internal import Bytes
 public import Model
 public import Ports
 
-/// The entry point of log loading. `LogLoader` does the work.
+/// Opens a partition log from its directory. `LogLoader` performs the actual loading and recovery.
 extension PartitionLog {
-    /// The maximum number of times that a log is loaded again because recovery has corrected batches.
+    /// The maximum number of times that `open` reloads a log. A reload is needed each time that recovery has corrected
+    /// a corrupt batch.
     private static let correctionRoundsMax = 64
 
     /// Opens the log in `directory`. If the directory does not exist, the first append creates it.

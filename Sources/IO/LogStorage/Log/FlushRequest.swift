@@ -24,15 +24,16 @@ public struct FlushRequest: Sendable {
     let directoryChanges: Int
     let parentChanges: Int
     let epochsChanged: Int
-    /// The newest run of batches that this flush makes durable. After the flush, the log's manifest file may record
-    /// that the log is synced up to the end of these batches.
+    /// The last sequence of adjacent batches (`LogSpan`) that this flush makes durable. After the flush, the log's
+    /// manifest file may record that the log is synced up to the end of these batches.
     let lastSpan: LogSpan
     let manifest: ManifestFile.SyncRequest
     let journal: JournalProgress.Counts
-    /// The batches that are only in memory, and must be written before the sync.
+    /// The record batches that the log has buffered in memory. The flush must write these batches to the segment file
+    /// before it syncs that file.
     var tail: SegmentSnapshot?
-    /// If true, `PartitionLog.flushCompleted` does not write the new synced position to the log's manifest file. The
-    /// owner must then perform the log's `manifestUpdate`.
+    /// If true, `PartitionLog.flushCompleted` skips the write to the log's manifest file that records how far the log
+    /// has been synced. The caller must then do that write itself, by using `PartitionLog.manifestUpdate`.
     public var defersManifestWrite = false
 
     /// True if `writeTail` has batches to write.
@@ -55,8 +56,8 @@ public struct FlushRequest: Sendable {
 /// Tracks the batches of a log whose only durable copy is in the journal.
 struct JournalProgress {
     struct Counts {
-        /// The number of `JournalCommit` values that the log has created. Each value passes the log's newly appended
-        /// batches to the journal.
+        /// The number of times that the log has passed newly appended batches to the journal. Each time, the log
+        /// creates one `JournalCommit`.
         var commits = 0
         /// The number of failed appends whose bytes were truncated. Until the segment is synced, a power failure can
         /// bring these bytes back.
@@ -64,8 +65,8 @@ struct JournalProgress {
     }
 
     var current = Counts()
-    /// The counts of journal commits and undone writes that a completed flush has covered. They are the values that
-    /// `current` had when that flush was requested.
+    /// The values that the counters in `current` had when the latest completed flush was requested. That flush has
+    /// synced all changes that these values count.
     private(set) var synced = Counts()
     /// The position in the log up to which the journal has made the batches durable. The value is nil if the journal
     /// has made no batch durable since the log's last truncation.
@@ -88,15 +89,16 @@ struct FlushState {
     var generation = 0
     /// True if a log truncation may not have been synced yet, including one that a killed process left behind.
     var isTruncationUnsynced = false
-    /// The upcoming truncation that `prepareTruncation` has already recorded in the manifest file.
+    /// The log truncation that has been prepared but not performed yet, if any. `prepareTruncation` has already updated
+    /// the log's manifest file for this truncation.
     var preparedTruncation: PreparedTruncation?
     /// True if the `partition.metadata` file may not have been synced yet, including one that a killed process wrote.
     var isTopicIDUnsynced = false
     /// Counts file creations, renames and removals in the log's directory. `directorySynced` counts the durable ones.
     var directoryChanges = 0
     var directorySynced = 0
-    /// The recent changes of the manifest's start offset. Each element has the sequence number of the manifest write
-    /// that stores the change, and the log start offset before the change.
+    /// The recent changes of the log start offset that is stored in the manifest file. `write` is the sequence number
+    /// of the file write that stores the change. `previous` is the log start offset before the change.
     var logStartChanges: [(write: UInt64, previous: Offset)] = []
     /// The error of a manifest write that failed in a non-throwing method. The error is kept here so that the log's
     /// next checkpoint can throw it.

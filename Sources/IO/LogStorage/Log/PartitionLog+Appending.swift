@@ -146,9 +146,9 @@ extension PartitionLog {
                 try write(bytes[written..<written + runBytes], headers[run])
                 written += runBytes
                 try roll(before: header, now: now)
-                // If the appended batches leave an offset gap, mark that gap as valid in the manifest file again. The
-                // segment roll may have flushed the log, and that flush may have removed the earlier mark. The first
-                // flush after a truncation removes the marks of all gaps above the log end offset.
+                // The manifest file has a mark that permits the offset gap in this append. Write that mark again,
+                // because the segment roll may have flushed the log. The first flush after a truncation removes all
+                // such marks above the log end offset.
                 if let endAfterGap { try permitGap(beforeBatchEndingAt: endAfterGap) }
                 run = index..<index
                 runBytes = 0

@@ -6,11 +6,10 @@ internal import ProducerState
 extension PartitionLog {
     /// Returns an integrity scan for the first non-empty segment that starts at or above `offset`.
     ///
-    /// Returns nil if that segment extends beyond `bound`, the checkpointed recovery point or the durable offset. For
-    /// example, the active segment is not scanned while it has appends that no checkpoint covers.
+    /// Returns nil if the segment ends above any of three limits: `bound`, the checkpointed recovery point, and the
+    /// durable offset. For example, the active segment is not scanned while it has appends that no checkpoint covers.
     ///
-    /// Two kinds of sealed segment are scanned regardless of these limits: a segment with known damage, and a
-    /// placeholder for missing records.
+    /// These limits do not apply to a sealed segment that is known to be damaged or missing.
     public func scan(from offset: Offset, below bound: Offset) -> SegmentIntegrityScan? {
         let limit = min(bound, minCheckpointedRecoveryPoint, durableOffset)
         let segment = segments.first {

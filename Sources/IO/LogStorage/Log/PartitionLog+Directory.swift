@@ -128,8 +128,8 @@ extension PartitionLog {
         closeKeepingTail()
     }
 
-    /// Closes the log without syncing it. Batches that could not be written because the disk is full stay in memory.
-    /// The next background flush writes these batches.
+    /// Closes the log without syncing it, but keeps the batches that are still in memory because the disk was full. The
+    /// next background flush writes these batches, even though the log is closed.
     private func closeKeepingTail() {
         local.manifest.endDeferredWrites()
         if flushState.journal.hasUnsyncedCommits, !isClosed {

@@ -13,13 +13,15 @@ extension PartitionLog {
     /// The maximum number of batches whose epochs are repaired.
     private static let repairedEpochsMax = 64
 
-    /// Lowers the leader epochs of the log's last batches if these epochs exceed `current` and may be corrupt. The
-    /// batches get the log's latest epoch that does not exceed `current`. Without this repair, a leader would reject
-    /// every fetch of this replica. Returns true if a batch has changed.
+    /// Repairs the log's last batches if their leader epochs exceed `current` and may be corrupt. Without this repair,
+    /// a leader would reject every fetch of this replica. The batches get the log's latest epoch that does not exceed
+    /// `current`. Returns true if a batch has changed.
     ///
     /// The lowered epoch could hide that this log has diverged from another replica. If other replicas exist, this
-    /// method therefore first marks the batches as unreliable, so that a follower rebuilds its log from the leader.
+    /// method therefore first marks the batches as unreliable. That mark makes a follower rebuild its log from the
+    /// leader.
     ///
+    /// - Parameter current: The partition's leader epoch in the cluster metadata.
     /// - Parameter isPermitted: Receives the offsets of the batches before they change. Returns false to prevent the
     ///   change.
     public func lowerLeaderEpochs(
@@ -47,9 +49,10 @@ extension PartitionLog {
         return true
     }
 
-    /// Durably removes the log's last batches from the log's manifest file. The manifest's entries depend on the
-    /// batches' leader epochs, so the entries become wrong when these epochs change. The removal starts with the batch
-    /// at the byte position `position` in the segment `first`.
+    /// Durably removes the manifest file's entries for all batches from a given batch to the end of the log. The given
+    /// batch is at the byte position `position` in the segment `first`.
+    ///
+    /// The entries depend on the batches' leader epochs, so changing these epochs would make the entries wrong.
     private func forgetSpans(from first: Segment, at position: Int, _ offset: Offset)
         throws(LogError)
     {

@@ -62,8 +62,9 @@ extension PartitionLog {
                 paths: areEpochsSaved ? [] : [try writeEpochs(isDurable: false)]))
     }
 
-    /// True if the log has changes that no recovery point checkpoint covers yet. If the value is false,
-    /// `prepareCheckpoint` only checks whether the manifest file needs an update, and usually returns nil.
+    /// True if the log has changed since its recovery point was last checkpointed, or still has files to sync. If the
+    /// value is false, `prepareCheckpoint` only checks whether the manifest file needs an update, and usually returns
+    /// nil.
     public var needsCheckpoint: Bool { isOnDisk && hasUnsaved }
 
     func addingTail(to request: FlushRequest) -> FlushRequest {
@@ -95,8 +96,8 @@ extension PartitionLog {
         if request.hasTopicID { flushState.isTopicIDUnsynced = false }
         if request.isCheckpoint {
             flushState.epochsSaved = max(flushState.epochsSaved, request.epochsChanged)
-            // Do not advance the recovery point past a corrupt batch. Every startup then scans that batch and detects
-            // the corruption again.
+            // Keep the recovery point at or before the first corrupt batch, so that every startup scans that batch and
+            // detects the corruption again.
             let corrupt = health.damagedRanges.first { $0.cause == .corrupt }?.offsets.lowerBound
             recoveryPoint = max(recoveryPoint, min(request.endOffset, corrupt ?? request.endOffset))
         }
@@ -117,9 +118,11 @@ extension PartitionLog {
         }
     }
 
-    /// Prepares the deletion of the segments before `next`, and returns the paths that must be synced before that
-    /// deletion. After the deletion, a restart must be able to restore the log's end offset and producer state from the
-    /// remaining files alone. If the deletion leaves no records, the restart also needs the leader epoch checkpoint.
+    /// Prepares the deletion of the segments before `next`. Returns the paths that must be synced before the deletion.
+    ///
+    /// After the deletion, a restart must still be able to restore the log's end offset and producer state. If `next`
+    /// is not on disk yet, this method therefore creates the log's files. The method then also writes the leader epoch
+    /// checkpoint, which a restart needs if the log has no records left.
     func prepareRemoval(before next: Segment) throws(LogError) -> [SyncPath] {
         guard !next.isOnDisk else { return [] }
         try createFiles()

@@ -1,8 +1,8 @@
 package import Model
 
 extension PartitionLog {
-    /// `bytesPerSecond` computes its average over at least this period. If the log has been open for a shorter time,
-    /// the average covers only that time.
+    /// The minimum period over which `bytesPerSecond` averages the append rate. The minimum does not apply to a log
+    /// that has been open for less time than this period.
     private static let ratePeriodMin = Duration.minutes(30)
 
     /// Returns the recent rate of appends, from the sizes and the creation times of the newest segments.

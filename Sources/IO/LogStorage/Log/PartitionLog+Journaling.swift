@@ -117,7 +117,8 @@ extension PartitionLog {
     /// journal may discard the entries that it currently has for this log. The flush works even if the log's directory
     /// was renamed.
     ///
-    /// Returns nil if no flush is needed, or if the log was closed without keeping its unsynced files open.
+    /// Returns nil if no flush is needed. Also returns nil if the log is closed and no longer has open handles for its
+    /// unsynced files.
     public func prepareWriteBack() -> FlushRequest? {
         guard hasUnsyncedCommits else { return nil }
         guard isClosed else {
@@ -130,24 +131,27 @@ extension PartitionLog {
         }
         guard let files = flushState.journal.filesAtClose else { return nil }
         var request = addingTail(to: makeFlushRequest(isCheckpoint: false, files: files))
-        // This log is closed, and another log may now use its path. The request must therefore use only the open files,
-        // and must not sync or write any file by its path.
+        // This log is closed, and another log may now use the same directory path. The flush must therefore use only
+        // the files that are still open, and must not sync or write any file by its path.
         (request.paths, request.generation) = ([], -1)
         return request
     }
 
-    /// Writes the in-memory batches, and flushes the log if the journal has the only durable copy of some batches. Call
-    /// this before a truncation, which cancels all of the log's journal entries. Blocks on disk I/O.
+    /// Writes the in-memory batches to the segment file. Also flushes the log if the journal has the only durable copy
+    /// of some batches. Call this method before a truncation, because a truncation invalidates all of the log's journal
+    /// entries. Blocks on disk I/O.
     func syncJournaledBatches() throws(LogError) {
         try writeTail()
         if flushState.journal.hasUnsyncedCommits { try complete(prepareFlush()) }
         flushState.journal.durablePoint = nil
     }
 
-    /// The update that records a completed flush in the manifest file, or nil if the log is closed.
+    /// The pending write that records a completed flush of the log in the log's manifest file, or nil if the log is
+    /// closed.
     ///
-    /// If a flush request had `defersManifestWrite` set, the caller must write this update after the flush, and then
-    /// sync the file. Without the sync, the kernel would later write the manifests of all logs to disk in one burst.
+    /// If the flush request had `defersManifestWrite` set, the caller must perform this write after the flush. The
+    /// caller must then sync the manifest file. Otherwise the unsynced manifest files of all logs would accumulate, and
+    /// the kernel would write them to disk in one burst.
     public var manifestUpdate: ManifestUpdate? {
         isOnDisk ? ManifestUpdate(manifest: local.manifest, directory: directory) : nil
     }

@@ -6,8 +6,8 @@ extension PartitionLog {
     /// The name of the manifest file in a log's directory.
     public static let manifestName = ManifestFile.name
 
-    /// The in-memory copy of the manifest's fixed-size part, with the log ID and the number of truncations
-    /// (`generation`).
+    /// The in-memory copy of the fixed-size first part of the log's manifest file. This part contains, for example, the
+    /// log's ID and the number of times that the log was truncated (`generation`).
     public var manifestHead: ManifestHead { local.manifest.head }
 
     // MARK: Health
@@ -98,8 +98,9 @@ extension PartitionLog {
     /// I/O.
     public func clearUnreliableOffset() throws(LogError) {
         guard loss?.unreliableOffset != nil else { return }
-        // A truncation may have removed the records from `unreliableOffset` on. Flush first to make that truncation
-        // durable. Otherwise a power failure could bring these records back after `unreliableOffset` has been cleared.
+        // The records from `unreliableOffset` on may differ from the leader's records. If a truncation has removed
+        // them, that truncation must be durable before `unreliableOffset` is cleared, so flush first. Otherwise a power
+        // failure could bring the records back, and nothing would mark them as unreliable.
         try complete(prepareFlush())
         loss?.unreliableOffset = nil
         try local.storeWithdrawal(by: .now)
@@ -122,8 +123,8 @@ extension PartitionLog {
         if isOnDisk { try local.storeManifestIfPossible(by: .nextCheckpoint) }
     }
 
-    /// Records the log directory whose journal this log uses. The log's next sync makes the change durable. A later
-    /// startup can then detect that the log was moved to another directory without its journal.
+    /// Stores in the manifest which log directory contains the journal of this log. The log's next sync makes the
+    /// change durable. A later startup can then detect that the log was moved to another directory without its journal.
     public func setJournalDirectory(_ directory: DirectoryID) throws(LogError) {
         guard local.manifest.head.journalDirectory != directory else { return }
         local.manifest.edit { $0.journalDirectory = directory }
@@ -157,8 +158,8 @@ extension PartitionLog {
             write = try local.storeManifestIfPossible(by: .nextFlush)
         } catch {
             // This error will take the log directory offline. Until then, the replica must not report the new log start
-            // offset as durable. Therefore make the change wait for manifest write number `.max`, which is never
-            // synced.
+            // offset as durable. The offset counts as durable once the manifest write with the recorded sequence number
+            // is synced. Therefore record the number `.max`, which no write ever reaches.
             flushState.logStartChanges.append((.max, previous))
             throw error
         }
@@ -179,8 +180,8 @@ extension PartitionLog {
 
     // MARK: Offset gaps
 
-    /// Returns true if compaction is known to have processed any offset at or above `offset`. The compaction may have
-    /// run on this log, or on another log before this replica copied the batches from there. The result does not depend
+    /// Returns true if compaction is known to have processed any offset at or above `offset`. The result also covers
+    /// batches that were already compacted when this replica copied them from another log. The result does not depend
     /// on the topic's current `cleanup.policy`.
     public func isCompacted(from offset: Offset) -> Bool {
         offset < max(cleanedUpTo, local.manifest.head.gapEnd)
@@ -191,8 +192,8 @@ extension PartitionLog {
             }
     }
 
-    /// The offset below which this replica may have copied offset gaps from another log. It is the end offset of the
-    /// last copied batch that contains a gap or directly follows a gap.
+    /// The end offset of the last replicated batch that contains an offset gap or directly follows an offset gap. Below
+    /// this offset, the log may have gaps that already existed in the log from which this replica copied the batches.
     public var copiedGapEnd: Offset { local.manifest.head.gapEnd }
 
     /// True if the log may lack tombstones or transaction markers, because the leader's compaction removed them before
@@ -204,9 +205,9 @@ extension PartitionLog {
     public func setNeedsRebuild(_ needsRebuild: Bool) throws(LogError) {
         guard self.needsRebuild != needsRebuild else { return }
         local.manifest.edit { $0.needsRebuild = needsRebuild }
-        // If the disk is full, this call does not write the manifest. That is safe, because `needsRebuild` matters only
-        // after the follower has appended the batch that follows the compacted offsets. That append writes the manifest
-        // again.
+        // If the disk is full, this call does not write the manifest file. That is safe, because the follower writes
+        // the manifest file again when it appends the first batch after the offset gap that the leader's compaction has
+        // left. Until that append, the `needsRebuild` flag does not have to be on disk.
         if isOnDisk { try local.storeManifestIfPossible(by: .now) }
     }
 
@@ -231,9 +232,11 @@ extension PartitionLog {
         }
     }
 
-    /// Lowers the offsets up to which recovery treats offset gaps as valid, so that they do not exceed the log end
-    /// offset. Otherwise, recovery could mistake damage in new batches for a valid gap. Call this only after the
-    /// truncation of the old batches is durable.
+    /// Lowers the manifest's `gapEnd` and `unlistedEnd` to at most the log end offset. Call this method after a
+    /// truncation, and only once the truncation is durable.
+    ///
+    /// Log recovery accepts offset gaps below these two offsets as valid. If the two offsets stayed above the log end
+    /// offset, recovery could mistake damage in newly appended batches for a valid gap.
     func limitGapsToLogEnd() {
         local.manifest.edit { head in
             (head.gapEnd, head.unlistedEnd) = (
@@ -252,9 +255,9 @@ extension PartitionLog {
             base > logEndOffset || !local.manifest.isDurable
                 || head.unlistedEnd >= base && active.size > 0
         else { return }
-        // Recovery treats every offset gap below `unlistedEnd` as valid. If the active segment lies below that offset,
-        // recovery would therefore not notice that a power failure has removed the segment's last batches. In that
-        // case, sync the segment before the roll.
+        // If the active segment ends at or below `unlistedEnd`, sync the segment before the roll. Otherwise a power
+        // failure could remove the segment's last batches and leave an offset gap. Recovery would not notice that loss,
+        // because it accepts every gap below `unlistedEnd` as valid.
         if head.unlistedEnd >= base { try complete(prepareFlush()) }
         if base > logEndOffset { local.manifest.edit { $0.unlistedEnd = base } }
         try local.storeManifestIfPossible(by: .now)

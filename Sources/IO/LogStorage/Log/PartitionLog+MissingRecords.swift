@@ -99,8 +99,10 @@ extension PartitionLog {
         try rebuildTransactionIndexes(now: now) { $0 === segment }
     }
 
-    /// The path of the active segment's file, or nil if that segment has no records. Another thread can check whether
-    /// the file exists, so that the log's own thread calls `checkActiveSegmentFile` only if the file is missing.
+    /// The path of the active segment's file, or nil if that segment has no records.
+    ///
+    /// A background thread uses this path to check whether the file still exists. The log's own thread then has to call
+    /// the blocking `checkActiveSegmentFile` only if the file is missing.
     public var activeSegmentPath: String? {
         isOnDisk && active.isOnDisk && active.size > 0 ? active.path(.log) : nil
     }
@@ -115,11 +117,13 @@ extension PartitionLog {
         throw .file(FileError(.failed, operation: "stat", path: active.path(.log), reason: reason))
     }
 
-    /// Marks the log as unreliable if it has transactional producers, and if the replay that rebuilt the producer state
-    /// had to skip missing records. The state of the transactions may then be wrong. A follower whose log has this mark
+    /// Marks the log as unreliable if the state of its transactions may be wrong. A follower whose log has this mark
     /// rebuilds the log from the leader.
     ///
-    /// - Parameter limit: The highest offset of a producer snapshot from which the replay was allowed to start.
+    /// The producer state is rebuilt by loading a producer snapshot and replaying the later records. The state of the
+    /// transactions may be wrong if some of these records are missing and the log has transactional producers.
+    ///
+    /// - Parameter limit: The replay has started from the newest producer snapshot at or below this offset.
     func markIfTransactionsAreUnknown(snapshotLimit limit: Offset) throws(LogError) {
         let replayStart = snapshots.last { $0 <= limit } ?? .none
         guard
@@ -134,7 +138,9 @@ extension PartitionLog {
 
     // MARK: Replacement
 
-    /// Returns the task that replaces `placeholder` with another replica's batches.
+    /// Returns the task that restores missing records from another replica's batches.
+    ///
+    /// - Parameter placeholder: The empty segment that stands in for the missing records.
     func repairTask(for placeholder: Segment, isCompacted: Bool) -> MissingRecordsRepairTask {
         MissingRecordsRepairTask(
             placeholder, logStart: logStartOffset, isCompacted: isCompacted, epochs: epochs,

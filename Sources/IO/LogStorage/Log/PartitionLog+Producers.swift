@@ -273,8 +273,9 @@ extension PartitionLog {
         }
     }
 
-    /// Adds producer state from `source` to this log, for the producers whose batches `source` has already deleted.
-    /// This log must be a complete copy of `source`. Blocks briefly on disk I/O if such producers exist.
+    /// Copies the state of the producers that `source` still tracks although their batches are below its log start
+    /// offset. This log must already contain all remaining batches of `source`. Blocks briefly on disk I/O if there is
+    /// state to copy.
     public func inheritProducers(of source: PartitionLog, now: Timestamp) throws(LogError) {
         guard isOnDisk, !lacksProducerState, let inherited = source.producers,
             producers?.inheritProducers(of: inherited, below: source.logStartOffset) == true

@@ -3,11 +3,11 @@ public import Model
 internal import Ports
 internal import Records
 
-/// The append methods for the metadata log, whose leader epoch checkpoint must match its batches even after a crash
-/// (decision 0508).
+/// The append methods for the metadata log. They keep the leader epoch checkpoint file consistent with the log's
+/// batches, even after a crash (decision 0508).
 ///
-/// The reason is that an operator may start Apache Kafka on the files of a crashed node. `KafkaGuard` makes that
-/// startup fail, but Kafka opens and uses the metadata log before it fails.
+/// The file must be consistent because an operator may start Apache Kafka on the files of a crashed node. `KafkaGuard`
+/// makes that startup fail, but only after Kafka has already opened and used the metadata log.
 extension PartitionLog {
     /// Like `append(replicated:now:)`, but first rewrites the leader epoch checkpoint file if it lacks the epochs of
     /// the new batches. That file is synced later, with the log's next recovery point checkpoint. A sync in this method
@@ -27,8 +27,8 @@ extension PartitionLog {
             try ensureFilesExist()
             let file = LeaderEpochFile(in: directory, on: fileSystem)
             if try file.file.read() != LeaderEpochFile.render(next.entries) {
-                // Mark the epochs as changed until the leader epoch file has been synced. If this append fails, the
-                // next append then compares the file with the epochs again.
+                // Mark the leader epoch file as unsaved until it has been synced. If this append fails, the mark makes
+                // the next append check the file's contents again.
                 flushState.epochsChanged += 1
                 try onDisk { () throws(FileError) in try file.write(next.entries, isDurable: false)
                 }

@@ -18,7 +18,8 @@ extension PartitionLog {
     /// their size limit.
     public var hasLargeTail: Bool { active.hasLargeTail }
 
-    /// The bytes of the in-memory tail, for external invariant checkers. Each element has whole batches.
+    /// The log's newest record batches that are buffered in memory. Each element contains only complete batches. This
+    /// property exists for external invariant checkers.
     public var tailPieces: [SharedBytes] {
         active.buffered?.tail.pieces(in: 0..<active.size) ?? []
     }

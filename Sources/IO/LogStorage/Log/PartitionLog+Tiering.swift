@@ -52,7 +52,8 @@ public struct SegmentUploadSource: Sendable {
     public let producerSnapshot: SharedBytes
     /// The leader epochs up to the end of the segment, in the format of `leader-epoch-checkpoint`.
     public let leaderEpochs: SharedBytes
-    /// The check of the base offsets and the leader epochs, which the CRCs of the batches do not cover.
+    /// The verifier that compares the base offset and the leader epoch of each batch with the log's manifest. A batch's
+    /// CRC does not cover these two fields.
     public let spanVerifier: SpanVerifier
 }
 
@@ -113,7 +114,8 @@ extension PartitionLog {
         try segments[segmentIndex(for: segment.offsets.lowerBound)].ageForLocalRetention(at: now)
     }
 
-    /// Returns the producer snapshot at the end of `sealed`, or nil while a repair may still replace that snapshot.
+    /// Returns the producer state snapshot for the end offset of the segment `sealed`. Returns nil if the log is
+    /// damaged or lacks its producer state, because a repair may then still replace the snapshot.
     public func storedSnapshot(atEndOf sealed: SealedSegment) -> StoredProducerSnapshot? {
         guard health.damagedRanges.isEmpty, !lacksProducerState else { return nil }
         let end = sealed.offsets.upperBound

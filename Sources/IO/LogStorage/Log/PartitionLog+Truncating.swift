@@ -15,23 +15,26 @@ internal import Records
 /// update removes the truncated batches from that list, and marks the checkpointed recovery point as outdated. Without
 /// this update, the next startup would conclude that the broker has lost synced data.
 extension PartitionLog {
-    /// Prepares a truncation to `offset`, without removing any records. This method updates the manifest file, so that
-    /// the file no longer lists the batches from `offset` on as synced. The caller should follow these steps:
+    /// Prepares a truncation to `offset`, without removing any records. The log's manifest file lists the batches that
+    /// have been synced, and this method removes the batches from `offset` on from that list.
     ///
-    /// 1. Perform the flush that `prepareWriteBack` returns. Without that flush, this method syncs the segments on the
-    /// calling thread.
-    /// 2. Call this method, and perform the manifest sync that it returns.
+    /// The caller should follow these steps:
+    ///
+    /// 1. Call `prepareWriteBack`, and perform the flush that it returns. If the caller skips this step,
+    /// `prepareTruncation` syncs the segments on the calling thread.
+    /// 2. Call `prepareTruncation`, and perform the manifest sync that it returns.
     /// 3. Call `truncate`. If the log has stayed unchanged during the manifest sync, `truncate` does not need to sync
     /// the manifest again.
     ///
-    /// If the caller never truncates the log, the next flush lists the batches in the manifest again.
+    /// If the caller never truncates the log, the next flush adds the batches to the manifest again.
     ///
     /// - Returns: The manifest sync that the caller must perform, or nil if `truncate` has to do all the work.
     public func prepareTruncation(to offset: Offset) throws(LogError) -> ManifestSync? {
         guard isOnDisk, offset < logEndOffset, offset >= segments[0].baseOffset else { return nil }
         let span = try remainingSpans(afterTruncatingTo: offset).spans.last
-        // Do not prepare the truncation if that would lower the log start offset in the manifest file. The caller might
-        // never truncate the log, and the lower start offset would then make deleted records visible again.
+        // Do not update the manifest file ahead of the truncation if the update would lower the stored log start
+        // offset. The caller might never perform the truncation, and the lower log start offset would then make deleted
+        // records visible again.
         guard span.end.offset >= logStartOffset else { return nil }
         try endCleaning()
         try withdrawClaims(after: span, lowersStart: true, by: .nextFlush)
@@ -41,8 +44,8 @@ extension PartitionLog {
 
     /// Computes the result of a truncation to `offset`, without truncating the log.
     ///
-    /// - Returns: The new end of the log, and the manifest's description of the batches that would remain in the
-    ///   segment that contains `offset`.
+    /// - Returns: `point` is the new end of the log. `spans` describes the batches that would remain in the segment
+    ///   that contains `offset`, in the form that the manifest file uses.
     private func remainingSpans(afterTruncatingTo offset: Offset) throws(LogError) -> (
         point: LogPoint, spans: SegmentSpans
     ) {
@@ -53,15 +56,15 @@ extension PartitionLog {
         return (point, spans)
     }
 
-    /// Removes all records at and above `offset`. If `offset` is inside a batch, the whole batch is removed. If
+    /// Removes all records at and above `offset`. Returns true if any records were removed. Blocks briefly on disk I/O.
+    ///
+    /// The log can end below `offset` afterwards. If `offset` is inside a batch, the whole batch is removed. If
     /// `offset` is in a range of missing records or directly after an offset gap, the log ends with the last batch
     /// before that range or gap.
     ///
-    /// Returns true if any records were removed. Blocks briefly on disk I/O.
-    ///
-    /// - Parameter destination: The directory that keeps the removed records for an operator. Segments that are removed
-    ///   completely are moved there instead of being deleted. A `SetAsideCopyTask` for `tail(from: offset)` must
-    ///   already have completed in this directory.
+    /// - Parameter destination: A directory from which an operator can recover the removed records. This method moves
+    ///   whole segments there instead of deleting them. Before the call, a `SetAsideCopyTask` for `tail(from: offset)`
+    ///   must have finished copying to that directory.
     @discardableResult
     public func truncate(
         to offset: Offset, now: Timestamp, movingSegmentsTo destination: String? = nil
@@ -158,7 +161,8 @@ extension PartitionLog {
     }
 
     /// Durably records in the manifest file that the batches after `span` no longer count as synced, so that a
-    /// truncation may remove them. Skips the write if `prepareTruncation` has already made it. Blocks on disk I/O.
+    /// truncation may remove them. Does not write the file again if `prepareTruncation` has already recorded the same
+    /// change. Blocks on disk I/O.
     private func withdrawClaims(
         after span: LogSpan, lowersStart: Bool, by deadline: ManifestFile.Deadline = .now
     ) throws(LogError) {

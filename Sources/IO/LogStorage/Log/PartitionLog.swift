@@ -37,11 +37,11 @@ public final class PartitionLog {
     /// owner must make that batch durable through the journal or a flush.
     public var tailBudget: TailBudget?
 
-    /// The segments and the manifest.
+    /// The log's local segments, and the manifest file that lists which batches these segments must contain.
     let local: LocalLog
     var epochs = LeaderEpochCache()
-    /// The leader epochs that recovery has found in batch headers, but neither in the manifest nor in the leader epoch
-    /// checkpoint file.
+    /// The leader epochs that log recovery has found only in batch headers. The log's manifest file and the leader
+    /// epoch checkpoint file do not list these epochs.
     var unconfirmedEpochs: [LeaderEpochCache.Entry] = []
     /// The producer and transaction state, or nil for a log that does not track it (the metadata log).
     public internal(set) var producers: ProducerStateTable?
@@ -63,8 +63,9 @@ public final class PartitionLog {
 
     /// A summary of what was found and repaired while the log was opened.
     public internal(set) var recoveryReport = LogRecoveryReport()
-    /// The lower and upper bounds of the recovery point that the checkpoint file currently stores for this log. The
-    /// bounds differ if the exact value is unknown, for example while the file is being written.
+    /// The range of possible values for this log's recovery point in the checkpoint file. The range contains a single
+    /// offset if the stored value is known. The range is wider if the stored value is uncertain, for example while the
+    /// file is being written.
     private var checkpointedRecoveryPoints = Offset.zero...Offset.zero
     /// The offset below which the log has been compacted. It is the value for the cleaner checkpoint.
     public internal(set) var cleanedUpTo = Offset.zero
@@ -158,11 +159,12 @@ public final class PartitionLog {
     /// Returns the leader epoch of the record at `offset`, or nil if it is not known.
     public func epoch(at offset: Offset) -> LeaderEpoch? { epochs.epoch(at: offset) }
 
-    /// An upper bound for the recovery point that the checkpoint file currently stores for this log.
+    /// The highest recovery point that the checkpoint file may currently store for this log. The exact value is unknown
+    /// while the file is being written, because the file may then contain the old or the new recovery point.
     public var maxCheckpointedRecoveryPoint: Offset { checkpointedRecoveryPoints.upperBound }
 
-    /// A lower bound for the recovery point that the checkpoint file currently stores for this log. Log recovery never
-    /// verifies the segments below this offset.
+    /// The lowest recovery point that the checkpoint file may currently store for this log. The exact value is unknown
+    /// while the file is being written. Log recovery never verifies the segments below this offset.
     public var minCheckpointedRecoveryPoint: Offset { checkpointedRecoveryPoints.lowerBound }
 
     /// True if a truncation or log recovery lowered the recovery point below the checkpointed value. The owner must

@@ -4,10 +4,12 @@ internal import Records
 
 /// A corruption check for the record batches that a fetch reads from disk. Any thread can run the check.
 ///
-/// The check may receive the fetch response in several parts, so it cannot verify the absolute offset of a batch. It
-/// verifies only that each batch follows the preceding batch, and does not pass the response's end offset.
-/// `PartitionLog.read` has already verified the offset of the first batch. That method has also compared any batches
-/// that have offset gaps with the hashes in the log's manifest file.
+/// The check may receive the fetch response in several parts, so it does not know at which offset a part must start. It
+/// therefore verifies only two facts about offsets: each batch follows the preceding batch, and no batch extends beyond
+/// the response's end offset.
+///
+/// `PartitionLog.read` has already verified the offset of the first batch. If the batches have offset gaps, that method
+/// has also compared the batches with the hashes in the log's manifest file.
 public struct ReadCheck: Sendable {
     public enum Outcome: Hashable, Sendable {
         /// All batches are valid, ignoring a partial batch at the end. The value is the total size in bytes of the
@@ -30,7 +32,8 @@ public struct ReadCheck: Sendable {
         }
     }
 
-    /// Verifies the complete batches in `bytes`, which must start with a batch of the response.
+    /// Verifies the complete record batches in one part of a fetch response. `bytes` must begin at the start of a
+    /// batch.
     public func verify(_ bytes: SharedBytes) -> Outcome {
         var batches = RecordBatchSequence(bytes)
         var start = offsets.lowerBound

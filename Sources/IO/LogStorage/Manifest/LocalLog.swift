@@ -21,12 +21,13 @@ final class LocalLog {
     /// The span (a sequence of consecutive batches) that ends with the log's last synced batch. This value is a copy,
     /// so it does not change when later appends extend the span in the segment.
     var syncedSpan: LogSpan
-    /// The data loss that the manifest file records for this log, if any.
+    /// A description of the data that this log has lost, or nil if no loss is known. The manifest file stores this
+    /// value.
     var loss: ReplicaHealth.Loss? {
         didSet { manifest.edit { $0.loss = loss } }
     }
-    /// The offset range that contains gaps that no other replica has confirmed as valid yet. The manifest stores this
-    /// value.
+    /// An offset range that covers all unconfirmed offset gaps in the log. A gap is unconfirmed until a comparison with
+    /// another replica shows that no records were lost there. The manifest stores this value.
     var unconfirmedOffsets: Range<Offset>? {
         didSet { manifest.edit { $0.unconfirmedOffsets = unconfirmedOffsets } }
     }
@@ -108,30 +109,35 @@ final class LocalLog {
         }
     }
 
-    /// Records in memory that a flush has synced the log up to the end of `span`, which is a run of batches. The caller
-    /// must then store the manifest.
+    /// Updates the in-memory state after a flush has synced the log up to the end of `span` (a sequence of batches).
+    /// The caller must then store the manifest.
     func flushCompleted(upTo span: LogSpan, _ request: ManifestFile.SyncRequest) {
         if syncedSpan.end.precedes(span.end) { syncedSpan = span }
         manifest.syncCompleted(request, claim: claim)
     }
 
-    /// Updates the manifest's list of synced batches. Call this after segments were replaced or lost, or after a
-    /// segment's description of its batches (`Segment.spans`) has changed. The next flush stores the list.
+    /// Updates the list of synced batches that the log's manifest file stores. The next flush writes the list to disk.
     ///
-    /// - Parameter offsets: The offsets of the segments whose files have changed, if any.
+    /// Call this method after segments were replaced or lost. Also call it after a change of `Segment.spans`, which
+    /// describes the batches of a segment.
+    ///
+    /// - Parameter offsets: The offset range of the segments whose files have changed, or nil if no file has changed.
     func spansChanged(in offsets: Range<Offset>? = nil) {
         if offsets?.contains(syncedSpan.end.segment) == true {
-            // `syncedSpan` marks the position up to which the log is synced. That position lies in a segment whose file
-            // has changed, so move the position past the segments in `offsets`. The move is safe because each of these
-            // segments either was synced completely, or has no bytes after the old position.
+            // `syncedSpan` marks the position up to which the log is synced. That position is in one of the changed
+            // segments, so move the position forward to the start of the next segment. If there is no next segment,
+            // move the position to the end of the log.
+            //
+            // The move skips no unsynced data: each changed segment is either fully synced, or has no bytes after the
+            // old position.
             let later = segments.first { $0.baseOffset > syncedSpan.end.segment && !$0.isMissing }
             syncedSpan = later.map { LogSpan(emptyAt: $0.baseOffset) } ?? active.spans.last
         }
         manifest.abandonBody(isOutdated: true)
         manifest.editSpans { manifest in
-            // The manifest's body (the list of older batches) may describe only the first part of the last segment that
-            // it lists. Replace all entries for that segment with the segment's current entries, so that old and new
-            // entries are not mixed.
+            // The manifest's body lists the log's older batches, and this list can end in the middle of a segment.
+            // Replace all entries for that segment with the segment's current entries, so that old and new entries are
+            // not mixed.
             let segment = manifest.bodyEnd?.segment
             manifest.removeBodySpans { $0.end.segment == segment }
             claim(in: &manifest)
@@ -140,10 +146,11 @@ final class LocalLog {
 
     // MARK: Withdrawing
 
-    /// Prepares the manifest for a truncation of the log. The method records that the batches after the end of `span`
-    /// no longer count as synced. It also increments the manifest's `generation`, which invalidates the log's existing
-    /// journal entries. Both changes must be durable before the log is truncated.
+    /// Prepares the manifest for a truncation of the log. This method lowers the end of the synced data that the
+    /// manifest records. It also increments the manifest's `generation`, which invalidates the log's existing journal
+    /// entries. Both changes must be durable before the log is truncated.
     ///
+    /// - Parameter span: The last run of batches that the truncation keeps.
     /// - Parameter oldEnd: The log end offset before the truncation.
     func withdraw(after span: LogSpan, oldEnd: Offset, by deadline: ManifestFile.Deadline = .now)
         throws(LogError)
@@ -191,9 +198,9 @@ final class LocalLog {
         return removed
     }
 
-    /// Writes the manifest file after a change that removes batches from its list of synced batches. If the disk is too
-    /// full for that write, this method empties the manifest file instead, because removing records must work on a full
-    /// disk.
+    /// Writes the manifest file after batches were removed from the manifest's list of synced batches. If the disk is
+    /// too full for that write, this method empties the manifest file instead. The reason is that the broker must be
+    /// able to remove records even when the disk is full.
     func storeWithdrawal(by deadline: ManifestFile.Deadline) throws(LogError) {
         manifest.abandonBody()
         do throws(LogError) {

@@ -29,7 +29,8 @@ final class ManifestFile: Sendable {
 
     /// The part of a flush request that concerns the manifest.
     struct SyncRequest: Sendable {
-        /// The sequence number of the last write to the manifest file that this flush makes durable.
+        /// The sequence number of a write to the manifest file. The flush makes this write and all earlier writes
+        /// durable.
         var write: UInt64 = 0
         /// True if the file must be synced.
         var isNeeded = false
@@ -45,23 +46,25 @@ final class ManifestFile: Sendable {
         /// nil if the head must be written again, for example because one of the file's two copies of the head is
         /// damaged or outdated (see `ProtectedBlock`).
         var storedHead: ManifestHead?
-        /// The sequence number of the last write to the manifest file. The file stores this number together with the
-        /// manifest's fixed-size first part (see `ProtectedBlock`).
+        /// The sequence number of the last write to the manifest file. The number is stored with the file's header (see
+        /// `ProtectedBlock`).
         var written: UInt64 = 0
         var synced: UInt64 = 0
-        /// The next flush must sync the manifest file if the write with this sequence number is not synced yet. Later
-        /// writes can wait for the next checkpoint.
+        /// The sequence number of the latest urgent write to the manifest file. An urgent write must be synced by the
+        /// log's next flush. Other writes may stay unsynced until the log's next checkpoint.
         var urgent: UInt64 = 0
         /// The sequence number of the write that created the manifest file.
         var created: UInt64 = 0
-        /// The byte range of the file that must not be overwritten by a new manifest body.
+        /// `bytes` is the range of the manifest file that must not be overwritten when a new body is written.
         ///
-        /// A manifest consists of a fixed-size head, which points to a body that lists the older batches. After a
-        /// crash, the head on disk may still point to a previous body in this range. `since` is the sequence number of
-        /// the last write that pointed the head to another body.
+        /// A manifest consists of a fixed-size head and a body, which lists the older batches. The head stores the
+        /// body's position. After a crash, the head on disk may still refer to a previous body in `bytes`.
+        ///
+        /// `since` is the sequence number of the last write that switched to a new body. The range can shrink once that
+        /// write is synced.
         var protected = (bytes: ProtectedBlock.size..<ProtectedBlock.size, since: UInt64(0))
-        /// True if the manifest file's list of older batches (its body) no longer matches the log's segments, and must
-        /// be rewritten.
+        /// True if the body of the manifest file must be rewritten because it no longer matches the log's segments. The
+        /// body is the part of the file that lists the log's older batches.
         var needsBody = false
         /// A new version of the manifest's body (the list of the log's older batches) that has been written to the file
         /// but not synced yet.
@@ -128,7 +131,7 @@ final class ManifestFile: Sendable {
 
     /// The result of reading the file.
     struct Contents {
-        /// The manifest, or nil if the file is missing or empty, or has no valid head.
+        /// The manifest, or nil if the file is missing or empty, or if its header (`ManifestHead`) is invalid.
         var manifest: LogManifest?
         /// A description of the damage that the file has, if any.
         var damage: String?
@@ -206,11 +209,12 @@ final class ManifestFile: Sendable {
         state.withLock { change(&$0.manifest) }
     }
 
-    /// Calls `claim` to update the manifest in memory. Then writes the manifest's header (its head) to the file if the
-    /// header has changed. Returns the sequence number of the write that contains the current header.
+    /// Updates the manifest in memory, and writes the manifest's header to the file if the header has changed.
     ///
-    /// - Parameter claim: A closure that adds the synced batches to the manifest. The closure runs a second time if the
-    ///   manifest file was removed and must be created again.
+    /// - Parameter claim: A closure that performs the update by adding the synced batches to the manifest. The closure
+    ///   runs a second time if the manifest file was removed and must be created again.
+    /// - Returns: The sequence number of the latest write to the file. All writes to the file are numbered in ascending
+    ///   order.
     @discardableResult
     func store(by deadline: Deadline, claim: (inout LogManifest) -> Void) throws(LogError) -> UInt64
     {
@@ -285,9 +289,9 @@ final class ManifestFile: Sendable {
         }
     }
 
-    /// Empties the manifest file, so that it lists no batch as synced. This needs no disk space, even on a
-    /// copy-on-write file system. Unless a later `store` succeeds, the next startup recovers the log without a
-    /// manifest.
+    /// Empties the manifest file, so that the file no longer states that any of the log's batches are on disk. Emptying
+    /// the file needs no disk space, even on a copy-on-write file system. Unless a later call of `store` succeeds, the
+    /// next startup recovers the log without a manifest.
     func discard() throws(LogError) {
         withFileLock { $0.forgetFile() }
         guard fileSystem.exists(path) else { return }
@@ -296,13 +300,13 @@ final class ManifestFile: Sendable {
 
     // MARK: Syncing
 
-    /// Decides whether a flush of the log must also sync the manifest file, and returns that decision.
+    /// Returns whether a flush of the log must also sync the manifest file.
     ///
-    /// A flush for a checkpoint syncs the file if any write to the file is unsynced. Any other flush syncs the file
-    /// only in these cases:
+    /// If the flush is part of a checkpoint, the file must be synced whenever it has unsynced writes. Otherwise, the
+    /// file must be synced only in these cases:
     ///
     /// - A new manifest body (the list of the log's older batches) has been written.
-    /// - An unsynced write cannot wait for the next checkpoint, because its `Deadline` is `nextFlush` or `now`.
+    /// - An unsynced write is urgent, which means that it was made with the deadline `.nextFlush` or `.now`.
     func prepareSync(isCheckpoint: Bool) -> SyncRequest {
         state.withLock { state in
             let due = isCheckpoint || state.pending != nil ? state.written : state.urgent
@@ -330,14 +334,14 @@ final class ManifestFile: Sendable {
     /// manifest file but no segment.
     func headSynced(_ request: SyncRequest) { state.withLock { $0.didSync(request.write) } }
 
-    /// Records that a flush has synced the segments, and has synced the writes to the manifest file that `request`
-    /// covers.
+    /// Records that a flush has synced the log's segments and the manifest writes in `request`.
     ///
-    /// The manifest file has two parts: a fixed-size head, and a body that lists the older batches. If the flush has
-    /// synced a new body, this method updates the head in memory to point to the new body.
+    /// The manifest file consists of a fixed-size head and a body. The body lists the log's older batches, and the head
+    /// points to the body. If the flush has synced a new body, this method makes the in-memory head point to the new
+    /// body.
     ///
-    /// - Parameter claim: Adds the synced batches to the manifest. The closure is called only after a new body has
-    ///   replaced the old body.
+    /// - Parameter claim: A closure that adds the synced batches to the manifest. It is called only if this method has
+    ///   switched to a new body.
     func syncCompleted(_ request: SyncRequest, claim: (inout LogManifest) -> Void) {
         let hasPendingBody = state.withLock { state in
             state.didSync(request.write)
@@ -358,9 +362,10 @@ final class ManifestFile: Sendable {
 
     // MARK: Writing the body
 
-    /// Writes a new manifest body, which is the part of the file that lists the older batches. Does nothing unless the
-    /// stored body is outdated, or the fixed-size head has no space to list more batches (`isHeadFull`). The next flush
-    /// syncs the body.
+    /// Writes a new body of the manifest file if necessary. The next flush syncs the body.
+    ///
+    /// The file has a fixed-size head, and a body that lists the log's older batches. A new body is necessary if the
+    /// stored body is outdated, or if the head has no space to list more batches (`isHeadFull`).
     func prepareBody(isHeadFull: Bool, _ spans: () -> [LogSpan]) throws(LogError) {
         try withFileLock { state throws(LogError) in
             guard state.exists, state.pending == nil, state.needsBody || isHeadFull else { return }
@@ -389,9 +394,9 @@ final class ManifestFile: Sendable {
 
     // MARK: Swapping segments
 
-    /// Durably records in the manifest that the segments in `offsets` no longer count as synced. A compaction or a
-    /// repair is about to replace these segments, and recovery must not report the replacement as data loss. Any thread
-    /// may call this method.
+    /// Durably records in the log's manifest file that a compaction or a repair is about to replace the segments in
+    /// `offsets`. Without this record, recovery would expect the old segments, and would report their replacement as
+    /// data loss. Any thread may call this method.
     func beginSwap(of offsets: Range<Offset>) throws(LogError) {
         try withFileLock { state throws(LogError) in
             let earlier = state.manifest.head.swapRange ?? offsets

@@ -3,15 +3,18 @@ internal import Model
 internal import Ports
 internal import Records
 
-/// The correction of a flipped bit in a batch header. The correction needs no copy of the batch from another replica.
+/// Corrects a flipped bit in a batch header, without a copy of the batch from another replica. The result is a `Patch`.
 ///
-/// The batch's CRC can locate a flipped bit in the fields that the CRC covers, and can confirm a corrected length
-/// field. The CRC does not cover the base offset and the leader epoch, so the caller takes these values from the
-/// manifest.
+/// The source of the correct value depends on the field:
 ///
-/// The result is a `Patch`, which the broker uses to distinguish corruption from a torn write. The broker writes the
-/// patch to the file only if the unpatched batch passes its CRC check, which means that the flipped bit is in a field
-/// that the CRC does not cover. The offline commands write every patch (decision 0507).
+/// - In a field that the batch's CRC covers, the CRC locates the flipped bit.
+/// - For the length field, the CRC confirms the corrected length.
+/// - For the base offset and the leader epoch, which the CRC does not cover, the caller takes the values from the log's
+///   manifest file.
+///
+/// The broker uses a patch to distinguish corruption from a torn write. However, the broker writes the patch to the
+/// file only if the flipped bit is in a field that the CRC does not cover. In that case, the unpatched batch passes its
+/// CRC check. The offline commands write every patch (decision 0507).
 struct BatchHeaderRepair {
     private typealias Field = RecordBatchHeader.FieldOffset
 
@@ -30,9 +33,11 @@ struct BatchHeaderRepair {
             bytes.overwrite(value, at: 0)
         }
 
-        /// True if the patch was found by searching for a flipped bit that explains a failed CRC check. False if the
-        /// patch changes the base offset, the leader epoch or the magic byte. The CRC does not cover these fields, so
-        /// such a batch passes its CRC check even without the patch.
+        /// True if the patch is a guess: the batch failed its CRC check, and a search found a flipped bit that explains
+        /// the failure.
+        ///
+        /// False if the patch changes the base offset, the leader epoch or the magic byte. The CRC does not cover these
+        /// fields, so the batch passes its CRC check even without the patch.
         var isGuess: Bool {
             ![Field.baseOffset, Field.partitionLeaderEpoch, Field.magic].contains(position)
         }

@@ -5,7 +5,8 @@ internal import Records
 /// The checks of a segment's batches against its *spans*. A span is a run of batches as the log's manifest file
 /// describes it: either *consecutive* (no offset gaps), or *sparse* (with gaps, and verified by a digest).
 extension Segment {
-    /// The runs of batches (`LogSpan`) that the manifest file lists for this segment.
+    /// The entries that the log's manifest file has for this segment. Each entry (`LogSpan`) describes a sequence of
+    /// adjacent batches.
     var listedSpans: [LogSpan] {
         guard isMissing else { return spans.all }
         return [
@@ -23,7 +24,9 @@ extension Segment {
     /// The byte position and the offset at which the segment's last batch ends.
     var end: LogPoint { LogPoint(segment: baseOffset, position: size, offset: recordsEnd) }
 
-    /// Calls `body` for each batch in `range`. Skips known damage, and ends at any other invalid header.
+    /// Calls `body` for each batch in the byte range `range`. Skips the bytes that are already known to be damaged. If
+    /// it finds an invalid batch header elsewhere, it skips the following batches too, up to the end of the next
+    /// damaged range or the end of `range`.
     func forEachHeader(
         in range: Range<Int>,
         _ body: (RecordBatchHeader, inout BatchScanner) throws(LogError) -> Void
@@ -96,8 +99,9 @@ extension Segment {
     /// Returns the same byte position as `position(of:)`, but throws if a corrupt base offset has led the search to the
     /// wrong batch.
     ///
-    /// The method verifies the found batch only if the manifest states that this part of the segment has no offset
-    /// gaps. If the found batch ends below `bound`, the method also verifies that the next batch follows without a gap.
+    /// The method can detect a wrong batch only where the log's manifest states that the segment has no offset gaps.
+    /// There, the batch that was found must contain `offset`. If that batch ends below `bound`, the next batch must
+    /// also start at the very next offset.
     func verifiedPosition(of offset: Offset, below bound: Offset) throws(LogError) -> Int {
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
         let position = try position(of: offset)
@@ -142,8 +146,8 @@ extension Segment {
         var point = LogPoint(segment: baseOffset, position: position, offset: offset)
         point.offset = min(offset, try header(at: position)?.baseOffset ?? offset)
         guard span.epoch == nil else { return point }
-        // There may be an offset gap before the first removed batch. The log must not end inside that gap, because a
-        // restart could not restore such a log end offset. End the log right after the last remaining batch.
+        // End the log right after the last batch that the truncation keeps. An offset gap may follow that batch. The
+        // log must not end inside the gap, because a restart could not restore such a log end offset.
         let start = max(
             try offsetIndex.floor(position: position - 1)?.position ?? 0, span.start.position)
         var scanner = BatchScanner(
@@ -170,9 +174,11 @@ extension Segment {
 }
 
 extension SegmentSpans {
-    /// Returns true if the header of `batch` is consistent with the manifest's entry for the position `point`. Such an
-    /// entry (`LogSpan`) describes a run of batches. If the run has offset gaps, the entry also has a digest of the
-    /// run's batch headers. This method verifies that digest only if `batch` is the first batch of the run.
+    /// Returns true if the header of `batch`, which is at `point`, agrees with the log's manifest file.
+    ///
+    /// Each manifest entry (`LogSpan`) describes a range of consecutive batches. For a range with offset gaps, the
+    /// entry includes a digest of the batch headers. If `batch` is the first batch of such a range, this method also
+    /// verifies the digest.
     func confirm(_ batch: RecordBatchHeader, at point: LogPoint, in file: any File) throws(LogError)
         -> Bool
     {

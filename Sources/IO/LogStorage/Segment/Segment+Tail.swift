@@ -6,8 +6,7 @@ internal import Ports
 final class BufferedTail {
     fileprivate(set) var tail: SegmentTail
     fileprivate let writer: TailWriter
-    /// A byte position in the segment. A flush has already been requested for all in-memory batches before this
-    /// position.
+    /// The byte position in the segment up to which a flush of the in-memory batches has already been requested.
     fileprivate var requestedEnd: Int
 
     fileprivate init(_ tail: SegmentTail, _ writer: TailWriter) {
@@ -26,8 +25,8 @@ extension Segment {
     /// The number of bytes that the file is known to have. The in-memory tail has the remaining bytes.
     var writtenSize: Int { buffered?.tail.start ?? size }
 
-    /// True if the in-memory tail must be flushed at once, because it has too many bytes that no flush request covers
-    /// yet.
+    /// True if the batches that the segment buffers in memory (its tail) must be flushed at once. That is the case if
+    /// too many bytes were buffered since the last flush request.
     var hasLargeTail: Bool {
         buffered.map { $0.tail.end - $0.requestedEnd >= SegmentTail.urgentSize } ?? false
     }

@@ -24,9 +24,9 @@ final class Segment {
 
     /// The size in bytes of the valid batches in the file and the in-memory tail.
     var size = 0
-    /// The size of the segment file when this process loaded the log. These bytes count as unverified even if they are
-    /// in the page cache. Another program may have changed the bytes, or may have loaded them into the page cache from
-    /// a damaged disk.
+    /// The size of the segment file when this process loaded the log. The bytes up to this size must be verified
+    /// against their checksums even if they are in the page cache. Another program may have changed these bytes, or may
+    /// have loaded them into the page cache from a damaged disk.
     var inheritedSize = 0
     /// The offset after the last batch. For a sealed segment, the base offset of the next segment.
     var nextOffset: Offset
@@ -48,8 +48,8 @@ final class Segment {
     /// The largest timestamp of the first batch, once known.
     var firstTimestamp: Timestamp?
 
-    /// The segment's batches, summarized as runs of batches (`LogSpan`) in the form that the log's manifest file
-    /// stores.
+    /// A summary of the segment's batches, as the log's manifest file stores it. The summary has one `LogSpan` for each
+    /// sequence of adjacent batches.
     var spans: SegmentSpans
     /// The start positions of the spans that a read has already verified. A span (`LogSpan`) is a sequence of adjacent
     /// batches. To verify a span, the read compares a hash of its batches with the hash in the log's manifest file.
@@ -100,13 +100,15 @@ final class Segment {
         PathName.join(directory, SegmentFileName(baseOffset, kind).description)
     }
 
-    /// Returns the segment's contents. The result is read-only while the segment has batches that are only in memory.
+    /// Returns the segment's contents as a file. If some batches are still only in memory, the result is a read-only
+    /// view that includes these batches.
     func file() throws(LogError) -> any File {
         if let buffered { return buffered.snapshot }
         return try fileWithoutTail()
     }
 
-    /// Returns the `.log` file, which is opened when first needed.
+    /// Returns the segment's `.log` file, and opens the file if it is not open yet. Unlike the result of `file()`, this
+    /// file lacks the newest batches if they are still only in memory.
     func fileWithoutTail() throws(LogError) -> any File {
         if let openFile { return openFile }
         let path = path(.log)
@@ -153,10 +155,12 @@ final class Segment {
 
     // MARK: Appending
 
-    /// Appends `bytes`, the bytes of `batches` in order, and updates the indexes. The caller must have checked the
-    /// offsets and the size limit. If the write fails, partial data is truncated and the segment is unchanged.
+    /// Appends record batches to the segment and updates the indexes. `bytes` contains the encoded batches, and
+    /// `batches` contains their headers in the same order. The caller must have checked the offsets and the size limit.
+    /// If the write fails, partial data is truncated and the segment is unchanged.
     ///
-    /// - Parameter budget: The budget in which the batches may stay in memory, or nil if they must be written at once.
+    /// - Parameter budget: The memory budget for buffering the batches, or nil if the batches must be written to the
+    ///   file at once.
     func append(
         _ bytes: SharedBytes, _ batches: ArraySlice<RecordBatchHeader>,
         settings: LogConfiguration, bufferingIn budget: TailBudget?
@@ -165,8 +169,8 @@ final class Segment {
         let file = try fileWithoutTail()
         if hasPartialWrite { try removePartialWrite(file) }
         let isBuffered = budget.map { buffer(bytes, for: file, in: $0) } == true
-        // Preallocating disk blocks makes the sync of a segment faster, but the call can block. An append whose batches
-        // stay in memory therefore preallocates only if `settings.preallocates` requires it.
+        // Preallocate disk blocks to make later syncs faster. Preallocation can block, so skip it if the batches are
+        // only buffered in memory, unless the topic config `preallocate` is true.
         if settings.reservesAhead, !isBuffered || settings.preallocates {
             reserve(file, upTo: size + bytes.count, settings)
         }

@@ -11,10 +11,11 @@ struct SegmentTail: Sendable {
     /// The estimated bytes of memory that each append needs for bookkeeping while its batches are buffered in memory.
     /// The size of the batches is not included.
     private static let pieceOverhead = 80
-    /// The disk space that a tail needs in addition to its bytes, because a file grows by whole blocks.
+    /// The extra disk space that writing the in-memory batches may need, because a file grows by whole blocks.
     private static let blockSize = 4_096
 
-    /// The byte position in the segment at which the tail starts. The segment's file has all earlier bytes.
+    /// The byte position in the segment at which these in-memory batches start. All earlier bytes are already in the
+    /// segment's file.
     private(set) var start: Int
     /// The byte position in the segment at which these in-memory batches end.
     private(set) var end: Int
@@ -57,7 +58,7 @@ struct SegmentTail: Sendable {
     func pieces(in range: Range<Int>) -> [SharedBytes] {
         var found: [SharedBytes] = []
         guard !range.isEmpty else { return found }
-        // The journal and the followers usually read exactly the newest append.
+        // Fast path: the journal and the followers usually request exactly the bytes of the most recent append.
         if range.upperBound == end, let last = pieces.last, last.bytes.count == range.count {
             return [last.bytes]
         }

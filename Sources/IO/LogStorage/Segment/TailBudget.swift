@@ -13,8 +13,8 @@ public final class TailBudget: Sendable {
     public let limit: Int
     private let path: String
     private let fileSystem: any FileSystem
-    /// Called before the reserved disk space is released, so that the caller can keep other writers from using that
-    /// space.
+    /// A callback that runs before this budget frees the disk space that it has reserved for the in-memory batches. The
+    /// callback can keep other writers from taking the freed space.
     private let releasing: @Sendable () -> Void
     private let used = Atomic(0)
     private let isAllocated = Atomic(false)
@@ -22,8 +22,9 @@ public final class TailBudget: Sendable {
     /// held while that file is changed.
     private let heldBytes: Mutex<Int64>
 
-    /// Creates the budget without allocating disk space. If a previous process has left the file at `path`, the budget
-    /// takes over the disk space that this file reserves.
+    /// Creates the memory budget. The budget uses the file at `path` to reserve disk space for writing the in-memory
+    /// batches. This initializer reserves no new space. If a previous process has left the file behind, the budget
+    /// reuses that file's space.
     public init(
         limit: Int, reservedIn path: String, on fileSystem: any FileSystem,
         releasing: @escaping @Sendable () -> Void
@@ -59,7 +60,8 @@ public final class TailBudget: Sendable {
 
     // MARK: Disk space
 
-    /// The number of bytes that `allocateDiskSpace` must still reserve on the disk.
+    /// The number of bytes of disk space that still have to be reserved for the record batches that the logs buffer in
+    /// memory. `allocateDiskSpace` reserves this space.
     public var missingDiskBytes: Int64 { max(0, Int64(limit) - heldBytes.withLock { $0 }) }
 
     /// Preallocates a placeholder file of `limit` bytes. The file reserves disk space for the record batches that the
@@ -70,8 +72,8 @@ public final class TailBudget: Sendable {
             let file = try fileSystem.open(path, .create)
             defer { file.close() }
             try file.preallocate(upTo: Int64(limit))
-            // Set the file length too, because the next startup reads the length to learn how much disk space is
-            // reserved.
+            // Extend the file to the preallocated size. The next startup reads the file's length to learn how much disk
+            // space is reserved.
             try file.truncate(to: Int64(limit))
             held = Int64(limit)
             isAllocated.store(true, ordering: .relaxed)

@@ -28,12 +28,12 @@ extension SetAsideStore {
         return entries
     }
 
-    /// Keeps the old log of a replica that was rebuilt from the leader. The old log is marked as deleted, but remains
-    /// on disk if the process stops during or just after the rebuilt log replaces it.
+    /// Moves the deleted log at `source` into the set-aside store if a rebuild has replaced that log. The set-aside
+    /// store keeps removed data for an operator. A rebuild replaces a replica's log with a new copy from the leader.
     ///
-    /// If `source` is such an old log, this method moves it into the set-aside store, which keeps removed data for an
-    /// operator. To decide this, the method finds the replacement log by the ID in the directory name of `source`. The
-    /// replacement can be in any log directory, and its manifest shows whether it was rebuilt or only moved.
+    /// If the process stops during or just after the replacement, the old log stays on disk and is marked as deleted.
+    /// To recognize such a log, this method finds the new log by the ID in the directory name of `source`. The new log
+    /// can be in any log directory. Its manifest file shows whether it was rebuilt or only moved.
     ///
     /// - Returns: The store's new entry, or nil if the log at `source` was deleted for another reason.
     public func moveInIfRebuilt(
@@ -90,9 +90,9 @@ extension SetAsideStore {
         } catch {
             entry.topicID = nil
         }
-        // A log without a topic ID has never been synced, because the first sync makes the topic ID durable. Its
-        // records are therefore only possibly committed: they were acknowledged only if the topic acknowledges writes
-        // before syncing them.
+        // Report the records of a log without a topic ID as "possibly committed". Such a log has never been synced,
+        // because the first sync makes the topic ID durable. Producers have therefore received acknowledgements for its
+        // records only if the topic acknowledges writes before syncing them.
         if entry.topicID == nil, entry.impact == .committed { entry.impact = .possiblyCommitted }
     }
 }

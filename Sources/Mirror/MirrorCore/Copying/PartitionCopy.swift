@@ -78,9 +78,9 @@ package struct PartitionCopy {
     /// no entry is added, so the reported lag can exceed the real lag.
     private static let lagSamplesMax = 600
     private static let lagSampleInterval = Duration.seconds(1)
-    /// The lag from which the mirror assumes that it may have missed tombstones, even if the topic's
-    /// `delete.retention.ms` is longer. During such a lag, that config may have been lowered and raised again without
-    /// the mirror noticing.
+    /// If the mirror lags behind the source by at least this time, it assumes that it may have missed tombstones. This
+    /// limit applies even if the topic's `delete.retention.ms` is longer, because someone may have lowered that config
+    /// temporarily without the mirror noticing.
     private static let trustedLagMax = Duration.seconds(2)
 
     package let partition: TopicPartition
@@ -93,8 +93,8 @@ package struct PartitionCopy {
     package private(set) var sourceEnd: Offset?
     /// The source partition's log start offset, according to the latest response from the source cluster.
     package private(set) var sourceStart = Offset.zero
-    /// The latest time for which the mirror is known to have copied every record that the source partition had at that
-    /// time. The partition's lag is measured from this time.
+    /// The time up to which the mirror is known to have caught up: it has copied every record that the source partition
+    /// had at this time. The partition's lag is measured from this time.
     package private(set) var caughtUpTime: Timestamp
     /// True once a Fetch response from the source cluster has been used to update `caughtUpTime`. Until then, the
     /// partition's lag is based only on the time that was passed to the initializer.
@@ -105,8 +105,8 @@ package struct PartitionCopy {
     /// An offset at or after the end of the last data batch. Any batch beyond this offset is a transaction marker.
     package private(set) var dataEnd: Offset
     /// The pending check for tombstones that the mirror may have missed, or nil if no check is needed. A check starts
-    /// when the mirror finds offset gaps that compaction has left in the source cluster's log. The partition's failover
-    /// offset does not advance until the check passes.
+    /// when the mirror finds offset gaps that compaction has left in the source cluster's log. Until the check passes,
+    /// the mirror does not advance the offset at which a failover would end this log.
     ///
     /// The caller fetches and compares the records for the check, and then calls `concludeCheck()`.
     package var check: TombstoneCheck?
@@ -119,8 +119,9 @@ package struct PartitionCopy {
     /// Samples of the source cluster's high watermark that the copy has not reached yet, each with the time of its
     /// Fetch response. When the copy reaches a sample, the sample's time becomes `caughtUpTime`.
     private var lagSamples: [(offset: Offset, time: Timestamp)] = []
-    /// The position that copying had reached just before the mirror skipped records that the source cluster had
-    /// deleted. The value is reset to nil once the local log has been advanced past the skipped offsets.
+    /// The copy position from before a skip, or nil. The mirror skips offsets when the source cluster has already
+    /// deleted their records. The value becomes nil again once the local log has been advanced past the skipped
+    /// offsets.
     private var beforeSkip: LogProgress?
 
     /// Creates the state machine that continues to copy a partition from the end of the local log.
@@ -151,9 +152,9 @@ package struct PartitionCopy {
 
     // MARK: Cuts
 
-    /// A version number for computing the partition's failover offset, at which a failover would end the log. The
-    /// computation uses high watermarks that were read from the source cluster. When this number changes, the high
-    /// watermarks that were read earlier can no longer be used.
+    /// A number that changes whenever the high watermarks that the mirror has read from the source cluster become
+    /// unusable. The mirror uses these high watermarks to compute the partition's failover offset, which is the offset
+    /// at which a failover would end the log.
     ///
     /// The value is nil while no failover offset can be computed, which is the case:
     ///
@@ -169,8 +170,10 @@ package struct PartitionCopy {
     /// The ended transactions that `forgetTransactions` has not removed yet, followed by the open transactions.
     package var transactions: [TransactionPart] { endedTransactions + tracker.transactions }
 
-    /// Forgets the transactions whose markers are below `offset`. The caller must ensure that the mirror no longer
-    /// needs these transactions to compute the offsets at which a failover would end the logs.
+    /// Forgets the transactions whose markers are below `offset`.
+    ///
+    /// The mirror uses transactions to compute the offsets at which a failover would truncate the logs. The caller must
+    /// ensure that this computation no longer needs the forgotten transactions.
     package mutating func forgetTransactions(endingBelow offset: Offset) {
         endedTransactions.removeAll { $0.markerOffset ?? offset < offset }
     }
@@ -178,10 +181,8 @@ package struct PartitionCopy {
     /// The group offsets that the mirror has read so far, if the partition belongs to `__consumer_offsets`.
     package var offsetsSnapshot: OffsetsSnapshot { OffsetsSnapshot(tracker: tracker) }
 
-    /// Moves the ended transactions from `tracker` to `endedTransactions`, and updates `inputTopics`.
-    ///
-    /// After the move, `tracker` can immediately apply the group offsets that these transactions have committed. It
-    /// does not have to wait until the mirror has computed its next failover offsets.
+    /// Moves the committed and aborted transactions from `tracker` to `endedTransactions`, and updates `inputTopics`.
+    /// This method also makes `tracker` immediately apply the consumer offset commits that it has been holding back.
     private mutating func collectEndedTransactions() {
         for transaction in tracker.transactions {
             if transaction.markerOffset != nil { endedTransactions.append(transaction) }
@@ -228,7 +229,9 @@ package struct PartitionCopy {
         outOfRangeOffset = fetch.offset
     }
 
-    /// Receives the source cluster's log start offset after OFFSET_OUT_OF_RANGE.
+    /// Handles the source partition's log start offset, which the mirror requests after a fetch has failed with
+    /// OFFSET_OUT_OF_RANGE. The log start offset shows whether the fetch offset was before the start or after the end
+    /// of the source log.
     package mutating func receive(logStart start: Offset, rules: GapRules) {
         guard let requested = outOfRangeOffset.take() else { return }
         guard start > requested else {
@@ -275,10 +278,9 @@ package struct PartitionCopy {
         let (start, read) = (position, try tracker.read(records))
         collectEndedTransactions()
         tracker.confirmedEpoch = fetch.leaderEpoch
-        // If the source log has been compacted, invalidate the pending attempts to choose the offsets at which a
-        // failover ends the logs. These attempts use high watermarks that were read earlier. Compaction may have
-        // removed a record in favor of a newer record with the same key, above such a high watermark. A failover at
-        // that high watermark would lose both records.
+        // If the source log has been compacted, invalidate the source high watermarks that the mirror has read so far,
+        // so that no failover truncates the log at these offsets. Such a truncation could lose a key: compaction may
+        // have removed the key's older record, and the truncation would remove the key's newer record.
         if read.hasGaps || isCompacted { generationNumber += 1 }
         if read.hasGaps { noteGap(in: response, rules: rules, now: now) }
         check?.skip(to: response.logStartOffset)
@@ -316,9 +318,9 @@ package struct PartitionCopy {
     /// transaction that began below the source's last stable offset.
     private mutating func checkMarkers(with response: Response) {
         let stable = response.lastStableOffset
-        // Report no missing marker if the source's last stable offset equals its log start offset. In that case, an
-        // older transaction may still be open in the source, because Kafka never reports a last stable offset below the
-        // log start offset.
+        // Skip this check if the source's last stable offset equals its log start offset. Kafka never reports a last
+        // stable offset below the log start offset, so a transaction that began before the log start offset may still
+        // be open in the source.
         guard position >= response.highWatermark, stable > response.logStartOffset,
             let transaction = tracker.progress.openTransactions.first(where: {
                 $0.offsets.lowerBound < stable
@@ -344,16 +346,18 @@ package struct PartitionCopy {
 
     // MARK: Deleted records
 
-    /// Returns the batches that fill an offset gap in the local log. The gap arises when the source cluster deletes
-    /// records before the mirror has copied them. It reaches from the local log's end to the source's log start offset.
+    /// Returns the batches that fill the offset gap between the end of the local log and the source's log start offset.
+    /// Such a gap arises when the source cluster deletes records before the mirror has copied them.
     ///
-    /// The deleted records may have included the markers of transactions that are open in the local log. These
-    /// transactions would block `read_committed` consumers forever, so the result has an abort marker for each of them.
-    /// If the source's log is empty, the result also has an empty batch that advances the local log to the source's end
-    /// offset.
+    /// The result contains these batches:
     ///
-    /// When the mirror next stores its failover offsets, the local log start offset moves past all of the returned
-    /// batches.
+    /// - An abort marker for each transaction that is open in the local log. The source may have deleted the
+    ///   transaction's real marker, and without a marker the transaction would block `read_committed` consumers
+    ///   forever.
+    /// - If the source's log is empty, an empty batch that advances the local log to the source's end offset.
+    ///
+    /// These batches are temporary. The local log start offset moves past them when the mirror next stores the end
+    /// offsets for a failover.
     private mutating func gapFillingBatches(
         from old: LogProgress, to start: Offset, before batches: SharedBytes, now: Timestamp
     ) -> [SharedBytes] {
@@ -366,8 +370,9 @@ package struct PartitionCopy {
                 offset: old.position + Int64(index), leaderEpoch: epoch)
         }
         let end = old.position + Int64(filler.count)
-        // The abort markers in `filler` must fit into the offsets below both `start` and the first fetched batch. That
-        // batch can begin below `start`, because the source's log start offset can lie inside a batch.
+        // Each abort marker in `filler` takes one offset. All markers must lie below the source's log start offset
+        // (`start`), and below the first fetched batch. That batch can begin below `start`, because a log start offset
+        // can lie inside a batch.
         let limit =
             batches.isEmpty
             ? start : Offset(Int64(bitPattern: batches.integer(at: 0, as: UInt64.self)))
@@ -395,7 +400,8 @@ package struct PartitionCopy {
     }
 }
 
-/// The consumer group offsets that result from reading one partition of `__consumer_offsets` up to `position`.
+/// The committed offsets of consumer groups, as stored in one partition of `__consumer_offsets`. The snapshot covers
+/// that partition's records up to `position`.
 package struct OffsetsSnapshot {
     fileprivate let tracker: LogTracker
 

@@ -30,21 +30,25 @@ package struct TombstoneCheck {
     private var removed = LatestValues()
     /// The end offset of the records that the current pass over the log checks.
     private var passEnd: Offset
-    /// The offset at which the search for replacement records ends. For each record that compaction has removed in the
-    /// source cluster, the check searches for a later record with the same key. The value is a high watermark of the
-    /// source cluster, so every such later record lies below this offset.
+    /// The offset at which the search for later records with the same key ends.
+    ///
+    /// When the source cluster's compaction has removed a record, `TombstoneCheck` searches for the later record that
+    /// has replaced it. The value is a high watermark of the source cluster, so that later record must lie below this
+    /// offset.
     private var searchEnd = Offset.zero
-    /// The offset of a local record that the source cluster seems to have deleted with a tombstone that the mirror
-    /// never copied. The previous pass over the log has found this record, and the current pass must confirm the
-    /// finding.
+    /// The offset of a local record whose tombstone the mirror may have missed. The source cluster seems to have
+    /// deleted the record, but the local log has no tombstone for it. The previous pass over the log found this record,
+    /// and the current pass must confirm the finding.
     private var suspect: Offset?
 
     package init(below end: Offset, keysMax: Int = 1 << 18) {
         (checkedEnd, passEnd, self.keysMax) = (end, end, keysMax)
     }
 
-    /// Raises the end of the search to `highWatermark`. For each record that compaction has removed, the check searches
-    /// for a later record with the same key. That later record can be anywhere below the high watermark.
+    /// Raises `searchEnd` to the source cluster's `highWatermark`.
+    ///
+    /// When the source's compaction has removed a record, `TombstoneCheck` searches up to `searchEnd` for a later
+    /// record with the same key. That later record can be anywhere below the high watermark.
     mutating func extendSearch(to highWatermark: Offset) {
         searchEnd = max(searchEnd, highWatermark)
     }
@@ -110,9 +114,9 @@ package struct TombstoneCheck {
         let first = removed.firstRetainedOffset
         if let first, first == suspect { return .missed(first) }
         guard first != nil || passEnd < checkedEnd else { return .passed }
-        // Start another pass over the log. If the local log seemed to lack a record's tombstone, the new pass must
-        // confirm that result. The result can be wrong, because local compaction may have removed both the record and
-        // its tombstone while the previous pass was running.
+        // Start another pass over the log. If the previous pass found a record whose tombstone is missing, the new pass
+        // checks that record again. The second check is needed because local compaction may have removed both the
+        // record and its tombstone during the previous pass.
         (position, suspect) = (first ?? passEnd, first)
         (removed, passEnd) = (LatestValues(), checkedEnd)
         return .pending

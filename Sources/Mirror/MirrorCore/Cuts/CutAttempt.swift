@@ -1,19 +1,19 @@
 package import BackupCore
 package import Model
 
-/// One attempt to find a failover cut, which is an end offset for each partition that splits no transaction. The
-/// attempt holds the offsets that were read from the source cluster at one time. The cut can be computed once the
-/// mirror has copied the partitions up to these offsets.
+/// One attempt to find a failover cut. A cut is a set of offsets, one for each partition, at which a failover splits no
+/// transaction. The attempt holds the offsets that were read from the source cluster at one time. The cut can be
+/// computed once the mirror has copied the partitions up to these offsets.
 ///
-/// The coordinator creates the attempt from the current progress of the copies, the group offsets and the source's log
-/// start offsets. The coordinator then reads all high watermarks of the source several times, and adds each reading as
-/// a `HighWatermarkReading`.
+/// A new attempt holds the group offsets, the source's log start offsets, and how far the mirror has copied each
+/// partition. The mirror's coordinator then reads all high watermarks of the source several times, and adds each
+/// reading as a `HighWatermarkReading`.
 package struct CutAttempt {
     /// The source cluster's consumer group offsets. The mirror reads them before it reads any high watermark for this
     /// attempt.
     package enum GroupOffsets {
-        /// The group offsets that were read from each partition of `__consumer_offsets`. `isComplete` is false if a
-        /// partition is missing or outdated.
+        /// The group offsets that were read from each partition of `__consumer_offsets`. `isComplete` is false if the
+        /// mirror has not caught up with one of these partitions yet, or if the fetches from a partition keep failing.
         case snapshots([TopicPartition: OffsetsSnapshot], isComplete: Bool)
         /// The group offsets that were fetched from the group coordinators, because the mirror is not permitted to read
         /// `__consumer_offsets`.
@@ -21,9 +21,9 @@ package struct CutAttempt {
     }
 
     struct HighWatermarkReading {
-        /// The producers for which the source cluster's transaction coordinators were not writing transaction markers.
-        /// The coordinators reported this state after the previous request for the high watermarks, and before the
-        /// request that returned `highWatermarks`. See `ConsistentCut`.
+        /// The producers that had no transaction markers being written in the source cluster, according to the
+        /// transaction coordinators (see `ConsistentCut`). The order of the requests matters: the mirror first read the
+        /// previous high watermarks, then asked the coordinators, and then read `highWatermarks`.
         let producersWithoutPendingMarkers: Set<ProducerID>
         let highWatermarks: [TopicPartition: Offset]
     }
@@ -31,25 +31,30 @@ package struct CutAttempt {
     /// The time at which this attempt started. The attempt reads the source cluster's high watermarks only after this
     /// time.
     let time: Timestamp
-    /// All partitions that the source cluster had during this attempt to find a failover cut, including the partitions
-    /// that could not be read.
+    /// All partitions that the source cluster had during this attempt, including the partitions that the mirror could
+    /// not read.
     let sourcePartitions: Set<TopicPartition>
     let groupOffsets: GroupOffsets
     let logStarts: [TopicPartition: Offset]
-    /// The partitions for which this `CutAttempt` can still determine a failover offset. Each entry stores the
-    /// generation and the position that the partition's `CopyProgress` had when the `CutAttempt` was created.
+    /// The partitions for which this attempt can still determine a failover offset. Each entry has two values from the
+    /// time at which the attempt started:
+    ///
+    /// - `generation` is a version number. If it changes, the high watermarks that were read earlier are no longer
+    ///   usable.
+    /// - `position` is the offset up to which the mirror had copied the partition.
     private var copies: [TopicPartition: (generation: Int64, position: Offset)] = [:]
     private(set) var readings: [HighWatermarkReading] = []
     /// The sequence number of this `CutAttempt`. `CutHistory` numbers the attempts in ascending order.
     var number = 0
-    /// True if this attempt relies on an assumed minimum network delay. The assumption is needed if the requests for
-    /// the high watermarks were sent without waiting for the previous responses. The mirror then uses the delay to
-    /// infer the order in which the source cluster executed these requests (see `PipelinedReadings`).
+    /// True if the mirror has sent its requests for the source cluster's high watermarks without waiting for the
+    /// previous responses. To infer the order in which the source executed these requests, the mirror must then assume
+    /// a minimum round-trip time (see `PipelinedReadings`).
     package var assumesLinkDelay = false
-    /// The source cluster's high watermarks from just before the latest metadata check. In that check, all source
-    /// brokers have confirmed that the partitions and their leaders are unchanged.
+    /// The source cluster's high watermarks, as read just before the latest metadata check. A metadata check asks all
+    /// source brokers to confirm that the partitions and their leaders are unchanged.
     ///
-    /// The value is nil if the mirror will check the metadata again after this attempt has read the high watermarks.
+    /// The value is nil if this `CutAttempt` does not rely on an earlier check. The mirror then runs a new check after
+    /// it has read the high watermarks for this `CutAttempt`.
     package var confirmedHighWatermarks: [TopicPartition: Offset]?
 
     package init(
@@ -74,8 +79,9 @@ package struct CutAttempt {
     /// Adds the result of one request for the source cluster's high watermarks. If a partition's high watermark is
     /// missing or has decreased, this attempt no longer computes a failover offset for that partition.
     ///
-    /// - Parameter producersWithoutPendingMarkers: The producers for which no transaction marker was being written at
-    ///   some moment between the previous request and this request.
+    /// - Parameter producersWithoutPendingMarkers: The producers that had no pending commit or abort markers, according
+    ///   to the source's transaction coordinators. The coordinators must have been queried between the previous high
+    ///   watermark request and this request.
     package mutating func receive(
         highWatermarks: [TopicPartition: Offset], producersWithoutPendingMarkers: Set<ProducerID>
     ) {
@@ -89,12 +95,12 @@ package struct CutAttempt {
                 highWatermarks: highWatermarks))
     }
 
-    /// Returns true if the mirror must have all source brokers confirm that the partitions and their leaders are
-    /// unchanged. The mirror does so after it has read the high watermarks. Without this confirmation, the mirror could
-    /// miss a transaction's writes to a new partition or to a new leader.
+    /// Returns true if the mirror must check the source cluster's metadata again after it has read the high watermarks.
+    /// In that check, all source brokers confirm that the partitions and their leaders are unchanged. Without the
+    /// check, the mirror could miss a transaction's writes to a new partition or to a new leader.
     ///
-    /// The result is always true if the mirror lags in a partition, because the records that have not been copied yet
-    /// may contain that partition's first transaction.
+    /// The result is always true if the mirror lags in a partition. The mirror has not seen that partition's newest
+    /// records, so it cannot rule out that they belong to a transaction.
     package func needsConfirmation(progress: [TopicPartition: CopyProgress]) -> Bool {
         confirmedHighWatermarks == nil
             || progress.contains {
@@ -103,12 +109,11 @@ package struct CutAttempt {
             }
     }
 
-    /// Returns true if `partition` may have a transaction that is newer than the last check of the source cluster's
-    /// metadata, or that was still open during that check. In that check, the source's brokers confirm the list of
-    /// partitions and their leaders.
+    /// Returns true if `partition` may have a transaction that was open at some time since the mirror last verified the
+    /// source cluster's list of partitions and leaders.
     ///
-    /// Since the check, such a transaction may also have written to a new partition or to a new leader. This
-    /// `CutAttempt` has not read the high watermark of that partition or leader.
+    /// Such a transaction may also have written to a partition that is missing from the list, or to a leader that was
+    /// elected later. The high watermarks that the mirror has read would not include those writes.
     private func hasUnconfirmedTransactions(in partition: TopicPartition, _ copy: CopyProgress)
         -> Bool
     {
@@ -138,8 +143,8 @@ package struct CutAttempt {
         }
     }
 
-    /// Whether the mirror has copied enough of a partition for this attempt to choose the partition's failover offset.
-    /// That is the offset at which a failover would end the partition's log.
+    /// Whether the mirror has copied enough of a partition, so that this `CutAttempt` can choose the offset at which a
+    /// failover would end the partition's log.
     enum Status {
         /// The destination cluster has copied and committed the partition's records up to the source's high watermark.
         /// This `CutAttempt` uses the latest high watermark that it has read.
@@ -152,8 +157,8 @@ package struct CutAttempt {
         /// - When the attempt began, the mirror had not yet compared the local log with the source cluster's log.
         /// - Since the attempt began, the mirror has found a gap in the source partition's offsets.
         /// - Since the attempt began, another leader has taken over the copying.
-        /// - The partition has new transactions, which may also have written to partitions or leaders that the attempt
-        ///   does not know (see `hasUnconfirmedTransactions`).
+        /// - The partition may have a recent transaction that also wrote to a new partition or to a new leader. The
+        ///   attempt has not read the high watermark of that partition or leader (see `hasUnconfirmedTransactions`).
         case invalid
     }
 
@@ -165,11 +170,12 @@ package struct CutAttempt {
         return copy.committedEnd >= end ? .reached : .behind
     }
 
-    /// Returns true if this attempt to find failover offsets is still waiting for the mirror to copy `partition` up to
-    /// the source's high watermark. Returns false if the attempt is no longer valid for the partition.
+    /// Returns true if the mirror must copy more of `partition` before it can compute a failover offset from this
+    /// `CutAttempt`. The copy must reach the source cluster's high watermark that this `CutAttempt` has read.
     ///
-    /// A nil `copy.generation` does not invalidate the attempt, because the value is temporarily nil after each
-    /// reconnection. The former value returns once the mirror has compared the local log with the source cluster's log.
+    /// Returns false if `copy.generation` has changed, because such a change makes that high watermark unusable. A nil
+    /// `copy.generation` does not count as a change: after each reconnection, the value is nil until the mirror has
+    /// compared the local log with the source cluster's log.
     func isPending(for partition: TopicPartition, _ copy: CopyProgress) -> Bool {
         guard let initial = copies[partition]?.generation, copy.generation ?? initial == initial
         else { return false }

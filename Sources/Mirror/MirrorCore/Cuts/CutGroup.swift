@@ -11,8 +11,8 @@ package import Model
 struct CutGroup {
     /// The topics in the order of their names.
     var topics: [MirroredTopic]
-    /// The partition, if this group consists of a single partition of a topic that no transactional producer uses. Nil
-    /// for any other group, which contains all partitions of `topics`.
+    /// The group's only partition, if the group is one partition of a topic that no transactional producer uses.
+    /// Otherwise the value is nil, and the group contains all partitions of `topics`.
     var partition: TopicPartition?
     var producers: Set<ProducerID> = []
 
@@ -53,8 +53,8 @@ struct CutGroup {
         return groups
     }
 
-    /// Returns the partitions of `topic` that belong to this `CutGroup`, each with the end offset of its stored
-    /// failover cut.
+    /// Returns the partitions of `topic` that belong to this group. Each element also has the offset at which a
+    /// failover would currently truncate the partition's log.
     func partitions(of topic: MirroredTopic) -> [Member] {
         (partition.map { [$0] } ?? topic.partitionNames).map {
             Member(
@@ -72,11 +72,11 @@ struct CutGroup {
 }
 
 extension MirroredTopicState {
-    /// True if the mirror is still copying the topic's initial records, so that the topic has no failover offsets yet.
-    /// The failover offsets are the offsets at which a failover would end the topic's logs.
+    /// True if the mirror is still copying the topic's existing records for the first time. Until that copy is
+    /// complete, the mirror has no offsets at which a failover could truncate the topic's logs.
     ///
-    /// The value is false for a topic that was created in the source cluster after the mirror computed its newest
-    /// failover offsets. A failover treats such a topic as empty.
+    /// The value is false if the topic was created in the source cluster after the mirror last computed such offsets. A
+    /// failover treats that topic as empty.
     var isInFirstCopy: Bool { !hasCut && !isInCut }
 }
 

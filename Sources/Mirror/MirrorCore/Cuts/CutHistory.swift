@@ -11,40 +11,40 @@ package import Model
 /// stored in the metadata. The history is not persistent. A new coordinator starts without attempts, and the stored
 /// cuts remain valid.
 package struct CutHistory {
-    /// The sequence number and the time of the `CutAttempt` that determined the offset at which a failover would
-    /// currently truncate a partition.
+    /// Records when a partition's failover offset was last computed. The failover offset is the offset at which a
+    /// failover would end the partition's log.
     struct Completion {
-        /// The sequence number of the last `CutAttempt` that was used to compute the partition's failover offset (the
-        /// offset at which a failover would end the log). The next failover offset is computed only from later
-        /// attempts, so that it keeps every transaction that the current failover offset keeps.
+        /// The sequence number of the last high watermark reading (`CutAttempt`) that was used to compute the
+        /// partition's failover offset. A failover would end the log at that offset. The mirror computes the next
+        /// failover offset only from later readings, so that no included transaction is excluded again.
         let number: Int
-        /// The latest time at which the partition's failover offset is known to have been up to date, or nil if that
-        /// time is unknown. The failover offset is the offset at which a failover would end the log.
+        /// The time up to which a failover would preserve the source partition's data, or nil if that time is unknown.
+        /// A failover may lose records that were written to the source cluster after this time.
         let time: Timestamp?
     }
 
-    /// The result of the DescribeProducers requests for one source partition that the mirror has not copied completely.
-    /// The result lists the partition's transactional producers.
+    /// The transactional producers of one source partition, according to DescribeProducers requests. The mirror sends
+    /// these requests for partitions that it has not copied completely.
     struct Description {
         var producers: Set<ProducerID>?
-        /// The number of the mirror's latest attempt to find failover offsets (`CutAttempt.number`) at the time when
-        /// the DescribeProducers result in `producers` was read.
+        /// Indicates how recent `producers` is. When the DescribeProducers result arrives, this property is set to the
+        /// sequence number of the latest reading of the source cluster's high watermarks (`CutAttempt.number`).
         var attemptNumber = 0
         /// The time of the first failed request since the last successful request.
         var failingSince: Instant?
     }
 
-    /// The maximum number of `CutAttempt` values that one search for failover offsets examines. Each `CutAttempt` holds
-    /// the offsets that were read from the source cluster at one time. The search starts with the newest usable value,
-    /// and continues with older values only until it finds offsets that split no transaction.
+    /// The maximum number of snapshots of the source cluster's offsets (`CutAttempt`) that the mirror examines in one
+    /// search for failover offsets. The search goes from the newest usable snapshot to older snapshots. It stops as
+    /// soon as it finds offsets that split no transaction.
     static let startsMax = 6
-    /// The size limits of the history. `attemptsMax` limits the number of stored `CutAttempt` values, each of which
+    /// The size limits of the history. `attemptsMax` limits the number of stored attempts (`CutAttempt`). An attempt
     /// holds the offsets that were read from the source cluster at one time. `entriesMax` limits the total number of
-    /// partitions and group offsets in these values.
+    /// partitions and group offsets in all attempts.
     ///
-    /// If a limit is exceeded, the history drops the values that are closest in time to their neighbors. The failover
-    /// offset of a lagging partition then advances less often. The limits never reduce the history below `startsMax +
-    /// 2` values.
+    /// If a limit is exceeded, the history drops the attempts that are closest in time to their neighbors. The failover
+    /// offset of a lagging partition then advances less often. The limits never drop the newest attempts, which a
+    /// search for failover offsets examines (see `startsMax`).
     package static let attemptsMax = 300
     private static let entriesMax = 250_000
 
@@ -66,9 +66,11 @@ package struct CutHistory {
             + "brokers differ by at most 10 ms."
     }
 
-    /// Adds `attempt` to the history, and drops the old attempts that no partition needs any more. An attempt holds the
-    /// source cluster's high watermarks from which the mirror tries to compute the log end offsets for a failover. The
-    /// caller must have finished reading these high watermarks.
+    /// Adds a `CutAttempt` to the history. A `CutAttempt` holds high watermarks of the source cluster, from which the
+    /// mirror computes the offsets at which a failover would end the logs. The caller must have finished reading these
+    /// high watermarks.
+    ///
+    /// The method also drops each old `CutAttempt` that no partition needs any more.
     ///
     /// - Parameter topics: The topics that are being copied.
     package mutating func append(
@@ -88,9 +90,9 @@ package struct CutHistory {
         attempts.removeFirst(max(0, (firstPending ?? attempts.count - 1) - Self.startsMax))
         let fitting = Self.entriesMax / max(attempt.entryCount, 1)
         while attempts.count > max(min(fitting, Self.attemptsMax), Self.startsMax + 2) {
-            // Drop the `CutAttempt` that is closest in time to its neighbors, but keep the newest `startsMax` attempts.
-            // These attempts must stay together, because computing the failover offsets can require the high watermarks
-            // of several consecutive attempts.
+            // The history is too long, so remove the attempt whose two neighbors are closest to each other in time.
+            // Never remove any of the newest `startsMax` attempts, because computing the failover offsets can require
+            // the high watermarks of several consecutive attempts.
             let spans = (1..<attempts.count - Self.startsMax).map {
                 (index: $0, span: attempts[$0 + 1].time - attempts[$0 - 1].time)
             }
@@ -118,17 +120,20 @@ package struct CutHistory {
         }
     }
 
-    /// Records that the failover offsets in `cut` have been stored in the cluster metadata. From now on, the mirror
-    /// must not compute failover offsets from high watermarks that are older than those used for `cut`.
+    /// Records that the failover offsets in `cut` have been stored in the cluster metadata.
+    ///
+    /// These offsets were computed from one reading of the source cluster's high watermarks. The mirror must not
+    /// compute later failover offsets from an older reading.
     package mutating func recordStored(_ cut: MirrorCut) {
         completions.merge(cut.attempts) { $1 }
-        // Discard the DescribeProducers results of the partitions in `cut.dataEnds`. The mirror has copied these
-        // partitions up to the newest high watermarks, so it can now find their producers in the local logs.
+        // `cut.dataEnds` lists the partitions that the mirror has copied up to the newest high watermarks. Discard
+        // their DescribeProducers results, because the local logs now show which producers have written to these
+        // partitions.
         for partition in cut.dataEnds.keys { descriptions[partition] = nil }
     }
 
-    /// Records that the source cluster's partitions of `topics` did not change until `time`. The stored failover
-    /// offsets of these topics were therefore still up to date at that time.
+    /// Records that the source cluster's partitions of `topics` did not change until `time`. For these topics, the
+    /// stored offsets at which a failover would truncate the logs were therefore still up to date at `time`.
     package mutating func recordUnchanged(of topics: [MirroredTopic], until time: Timestamp) {
         let ids = Set(topics.map(\.id))
         for (key, completion) in completions where ids.contains(key.topicID) {
@@ -137,9 +142,11 @@ package struct CutHistory {
         }
     }
 
-    /// Records that the request to store the failover offsets `cut` has failed. The controller may have stored these
-    /// offsets despite the failure. Future failover offsets must therefore not be based on high watermarks that were
-    /// read before the high watermarks of `cut`.
+    /// Records that the request to store `cut` has failed. `cut` holds the offsets at which a failover would end the
+    /// logs.
+    ///
+    /// The controller may have stored `cut` despite the failure. The mirror therefore must not compute its next
+    /// failover offsets from data that is older than `cut`.
     package mutating func recordUnconfirmed(_ cut: MirrorCut) {
         for (key, completion) in cut.attempts {
             completions[key] = Completion(number: completion.number, time: completions[key]?.time)
@@ -147,8 +154,8 @@ package struct CutHistory {
     }
 
     /// Returns the offset in a partition of `__consumer_offsets` below which the mirror can forget completed
-    /// transactions. No stored attempt to compute failover offsets (`CutAttempt`) needs a transaction that ended below
-    /// this offset. Returns nil if no stored attempt uses the partition.
+    /// transactions. The result is the lowest position in the partition that any stored `CutAttempt` uses to compute
+    /// failover offsets. Returns nil if no stored attempt uses the partition.
     package func firstNeededOffset(of partition: TopicPartition) -> Offset? {
         attempts.lazy.compactMap { $0.snapshots[partition]?.position }.min()
     }

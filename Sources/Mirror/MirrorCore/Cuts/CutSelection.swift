@@ -3,9 +3,11 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// The computation of a mirror's new failover cuts, which are the offsets at which a failover would end the logs
-/// (decision 0501). For each set of partitions that transactions connect (`CutGroup`), it selects the newest
-/// `CutAttempt` whose high watermarks the mirror has copied.
+/// Selects the new offsets at which a failover of a mirror would end the logs (decision 0501).
+///
+/// Partitions that share transactions form a `CutGroup`. Each `CutAttempt` provides candidate offsets, which are based
+/// on the source cluster's high watermarks at one time. For each group, this type selects the newest attempt for which
+/// the mirror has copied all records up to these high watermarks.
 package struct CutSelection {
     /// The reason why the mirror cannot select new failover offsets for a set of partitions (`CutGroup`).
     package enum Obstacle: Equatable {
@@ -15,7 +17,8 @@ package struct CutSelection {
         /// The mirror cannot compute this partition's failover offset from its latest reading of the source cluster's
         /// offsets. For example, the source partition was unreadable. `CutAttempt.Status.invalid` lists the causes.
         case invalid(TopicPartition)
-        /// The source cluster's high watermark of this partition is below the stored failover cut.
+        /// The partition's high watermark in the source cluster is below the failover offset that the mirror has
+        /// already stored. The failover offset is the offset at which a failover would truncate the log.
         case belowStoredCut(TopicPartition)
         /// The mirror cannot decide yet whether a failover would keep this producer's transaction. The source cluster's
         /// high watermarks must be read again first.
@@ -23,13 +26,17 @@ package struct CutSelection {
         /// The mirror does not know which transactional producers have written to this partition. A transaction in the
         /// other partitions may therefore include this partition too.
         case unknownProducers(TopicPartition)
-        /// A topic with transactions is not being copied, and the operator has not paused that topic.
+        /// The mirror must wait for this topic, because the topic has transactions and is not being copied. The mirror
+        /// does not wait for a topic that the operator has paused.
         case notCopied(MirroredTopic)
     }
 
-    /// How long an unreadable source partition keeps the mirror from choosing new failover offsets for any topic with
-    /// transactions. After this time, the mirror assumes that the partition has only the producers that it last saw
-    /// there. The partition then delays only the topics to which these producers write.
+    /// How long the mirror waits for an unreadable source partition. Any transaction might include that partition.
+    /// During the wait, the mirror therefore does not advance the offsets at which a failover would end the logs of
+    /// topics with transactions.
+    ///
+    /// After the wait, the mirror assumes that no new producer has written to the unreadable partition. The partition
+    /// then delays only the topics to which its known producers write.
     package static let unreadableGracePeriod = Duration.seconds(5)
 
     /// The reasons why some partitions get no new failover offsets (the offsets at which a failover would end the
@@ -44,15 +51,17 @@ package struct CutSelection {
     private let history: CutHistory
     private let topics: [MirroredTopic]
     private let progress: [TopicPartition: CopyProgress]
-    /// The transactional producers of each partition, as far as they are known.
+    /// For each partition, the transactional producers that are known to write to it. A set may be incomplete.
     private var producers: [TopicPartition: Set<ProducerID>] = [:]
     private var partitionWithUnknownProducers: TopicPartition?
     private var found = MirrorCut()
-    /// The partitions that have received new failover offsets, grouped by the snapshot of the source cluster's offsets
-    /// (`CutAttempt`) from which the failover offsets were computed. The key is the snapshot's index in
-    /// `history.attempts`.
+    /// The partitions for which new failover offsets have been found. A failover offset is the offset at which a
+    /// failover would end a partition's log.
     ///
-    /// `offsetTransactions` lists the transactions in `__consumer_offsets` that a failover at these offsets would keep.
+    /// Each failover offset is computed from one snapshot of the source cluster's offsets. The dictionary's key is the
+    /// index of that snapshot in `history.attempts`.
+    ///
+    /// `offsetTransactions` lists the transactions in `__consumer_offsets` that the failover would keep.
     private var completed:
         [Int: (
             partitions: Set<TopicPartition>, offsetTransactions: [TopicPartition: [TransactionPart]]
@@ -148,11 +157,11 @@ package struct CutSelection {
             guard let since = description?.failingSince, now - since >= Self.unreadableGracePeriod
             else { return true }
             guard let state = states[partition.topic], state.phase != .paused else { return false }
-            // DescribeProducers has been failing for this partition for longer than the grace period. Assume that the
-            // partition has no producers other than those that are already known. This assumption is not made in two
-            // cases:
+            // DescribeProducers has been failing for this partition for longer than the grace period. Stop waiting for
+            // a response, and assume that all producers of the partition are already known. However, keep waiting in
+            // two cases:
             //
-            // - The topic is new.
+            // - The topic was created in the source cluster after the mirror last computed failover offsets.
             // - The topic has transactions, and the partition's producers were never read.
             let isNew = !state.hasCut && !state.isInFirstCopy
             return isNew
@@ -168,8 +177,8 @@ package struct CutSelection {
     private mutating func advance(_ group: CutGroup) -> Obstacle? {
         let copying = group.topics.filter(\.state.phase.isCopying)
         guard !copying.isEmpty else { return nil }
-        // The initial copy of a topic can take hours, so it must not keep the failover offsets of the other topics from
-        // advancing.
+        // Copying a topic for the first time can take hours. During that time, the other topics must still get newer
+        // offsets at which a failover can truncate their logs.
         let hasCut = copying.contains { !$0.state.isInFirstCopy }
         let missing = group.topics.first { topic in
             let state = topic.state
@@ -187,19 +196,20 @@ package struct CutSelection {
         return complete(established, of: group)
     }
 
-    /// Computes the newest possible failover offsets for the topics `included`, which belong to `group`. The failover
-    /// offsets are the offsets at which a failover would end the logs. They are computed from the source cluster's high
-    /// watermarks, which `history.attempts` records.
+    /// Computes the newest offsets at which a failover could end the logs of the topics in `included`. All of these
+    /// topics belong to `group`. The computation uses the high watermarks that the mirror has read from the source
+    /// cluster and stored in `history.attempts`.
     ///
-    /// - Returns: Nil on success, or the reason why no new failover offsets could be computed.
+    /// - Returns: Nil on success, or the reason why no new offsets could be computed.
     private mutating func complete(_ included: [MirroredTopic], of group: CutGroup) -> Obstacle? {
         let members = included.flatMap(group.partitions)
         let last = members.compactMap { history.completions[$0.key]?.number }.max() ?? 0
         let offsetsPartitions = group.producers.isEmpty ? [] : offsetsPartitions(of: group)
         var obstacle: Obstacle?
-        // Each entry of `history.attempts` holds high watermarks that were read from the source cluster. `window` is a
-        // range of consecutive entries for which the mirror has copied all `partitions` up to these high watermarks.
-        // The failover offsets are computed from the oldest entry in the range, with the help of the newer entries.
+        // Each entry of `history.attempts` holds the source cluster's high watermarks at one point in time. An entry is
+        // usable only if the mirror has copied the partitions up to these high watermarks. `window` holds the indexes
+        // of consecutive usable entries that cover the same partitions. The failover offsets are computed from the
+        // oldest of these entries, with the help of the newer entries.
         var window: (indexes: Range<Int>, partitions: [TopicPartition])?
         var startCount = 0
         for (index, attempt) in history.attempts.enumerated().reversed() {
@@ -221,10 +231,9 @@ package struct CutSelection {
             (window, startCount) = ((indexes, partitions), startCount + 1)
             if let undecided = addCut(of: partitions, attempts: indexes, producers: group.producers)
             {
-                // The high watermarks that this attempt has read yield no failover offsets. The loop visits the newest
-                // attempts first, and skips each attempt whose records the mirror has not copied yet. If this is the
-                // first attempt that was not skipped, report its failure instead of the reason for skipping the newer
-                // attempts.
+                // No failover offsets can be computed from these high watermarks. If they are the newest usable high
+                // watermarks, report this failure. It replaces the reason why any newer high watermarks were unusable,
+                // such as records that the mirror has not copied yet.
                 if startCount == 1 { obstacle = undecided }
                 continue
             }
@@ -241,8 +250,8 @@ package struct CutSelection {
         return obstacle
     }
 
-    /// Returns a warning if the failover offsets may split a transaction because a source partition was unreadable.
-    /// Returns nil if the producers of all partitions were known.
+    /// Returns a warning if the mirror could not find out which transactional producers have written to a source
+    /// partition. The failover offsets may then split a transaction. Returns nil if there is no such partition.
     ///
     /// - Parameter indexes: The indexes of the entries in `history.attempts` from which the failover offsets were
     ///   computed.
@@ -277,8 +286,8 @@ package struct CutSelection {
             case .invalid: return .invalid(partition)
             }
         }
-        // Reject `attempt` if its first high watermark for a partition is below the partition's stored failover offset.
-        // The destination's leaders no longer track the transactions that ended below that offset.
+        // The metadata stores the offset at which a failover would end each log. Reject `attempt` if it began with a
+        // high watermark below that offset, because the destination's leaders no longer track older transactions.
         return members.first { attempt.readings[0].highWatermarks[$0.name] ?? .none < $0.storedEnd }
             .map { .belowStoredCut($0.name) }
     }

@@ -13,33 +13,37 @@ package struct MirrorCut {
     /// A topic is absent until the current mirror coordinator has computed failover offsets for all of the topic's
     /// partitions.
     package var times: [Identifier: Timestamp] = [:]
-    /// The offsets that the source cluster's consumer groups had committed in `partitions` at the failover cut.
+    /// The committed offsets of the source cluster's consumer groups for `partitions`, as of the point at which a
+    /// failover would end the logs.
     package var groupOffsets: [GroupPartition: GroupOffset] = [:]
-    /// True if the group offsets were read from `__consumer_offsets`, so that they match the failover cut exactly.
-    /// False if they were fetched from the group coordinators, in which case they can be older than the cut.
+    /// True if the group offsets were read from `__consumer_offsets`. They then describe exactly the point at which a
+    /// failover would truncate the logs. False if the group offsets were fetched from the group coordinators, in which
+    /// case they can be older than that point.
     package var hasExactOffsets = true
     /// True if a partition of `__consumer_offsets` could not be read, so that some groups are missing or outdated.
     package var lacksGroups = false
     /// The topics to which a transactional producer has written.
     package var transactionalTopics: Set<Identifier> = []
-    /// The topics whose failover offsets do not advance, although they share a transactional producer with a topic
-    /// whose failover offsets advance. Failover offsets are the offsets at which a failover would end a topic's logs.
+    /// The topics that were left out when the mirror advanced the failover offsets of related topics. Topics are
+    /// related if the same transactional producer uses them. Failover offsets are the offsets at which a failover would
+    /// end a topic's logs.
     package var omittedTopics: Set<Identifier> = []
-    /// The topics for which the mirror cannot prove that a failover at the new offsets would split no transaction. Each
-    /// value is the reason why the proof is not possible.
+    /// The topics in which a failover might split a transaction, if the failover truncates the logs at this value's end
+    /// offsets. Each topic maps to the reason why the mirror cannot rule out such a split.
     package var uncertainties: [Identifier: String] = [:]
     package var maxProducerID: Int64 = -1
     /// The partitions that have an open transaction at their failover offset, which is the offset at which a failover
     /// would end the log.
     var partitionsWithOpenTransactions: Set<TopicPartition> = []
     /// For each partition, the end offset of the last data batch that the mirror has copied. This offset can be higher
-    /// than the offset at which a failover would end the partition's log.
+    /// than the partition's failover offset, which is the offset at which a failover would end the log.
     ///
-    /// A partition is listed only if its failover offset was computed from the newest high watermarks that were read
-    /// from the source cluster (the newest `CutAttempt`).
+    /// The dictionary omits a partition unless its failover offset is based on the source cluster's most recently read
+    /// high watermarks.
     package var dataEnds: [TopicPartition: Offset] = [:]
-    /// For each partition, the sequence number and the time of the `CutAttempt` that determined the partition's
-    /// failover offset. A `CutAttempt` holds the offsets that were read from the source cluster at one time.
+    /// For each partition, the sequence number and the time of the `CutAttempt` that determined where a failover would
+    /// end the partition's log. A `CutAttempt` is one attempt to choose these end offsets from the source cluster's
+    /// high watermarks.
     var attempts: [PartitionKey: CutHistory.Completion] = [:]
 
     package init() {}

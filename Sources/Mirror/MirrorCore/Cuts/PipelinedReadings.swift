@@ -3,15 +3,18 @@ package import Model
 /// Collects the responses to pipelined requests to the source cluster, and determines the order in which the source has
 /// executed these requests (decision 0503).
 ///
-/// A *reading* queries either all high watermarks of the source, or the producers for which no transaction marker is
-/// being written. To find failover offsets that split no transaction, the mirror needs readings that the source has
-/// executed one after the other. Waiting for each response would put two round trips between two readings of the high
-/// watermarks. That interval is too long if a producer commits often with transaction version 1. The mirror therefore
-/// starts a reading every `spacing`, without waiting. It keeps only the readings whose send and receive times prove
-/// their order.
+/// A *reading* is one query of the source cluster. There are two kinds:
 ///
-/// The proof assumes a minimum network delay for a request and a response together. That minimum is the shortest
-/// recently measured round trip to any source broker, minus `margin`.
+/// - A query for all high watermarks.
+/// - A query for the producers that have no pending transaction markers.
+///
+/// To find failover offsets that split no transaction, the mirror needs readings that the source has executed one after
+/// the other. The mirror could wait for each response, but two readings of the high watermarks would then be two round
+/// trips apart. That is too long if a producer commits often with transaction version 1.
+///
+/// The mirror therefore starts a reading every `spacing`, without waiting for the previous response. It keeps a reading
+/// only if the send and receive times prove the order of execution. This proof assumes a minimum round-trip time: the
+/// shortest recently measured round trip to any source broker, minus `margin`.
 package struct PipelinedReadings {
     package enum Reading {
         case highWatermarks([TopicPartition: Offset])
@@ -36,13 +39,13 @@ package struct PipelinedReadings {
     private struct Step {
         let reading: Reading
         let sent: Instant
-        /// The time at which the last response to the requests for `reading` arrived from the source brokers.
+        /// The time at which the last of the source brokers responded to this query.
         let received: Instant
     }
 
-    /// The number of pipelined queries (readings) that the mirror sends to the source cluster in one attempt to find
-    /// failover offsets. The queries alternate between two kinds: one kind reads the high watermarks, and the other
-    /// kind reads the producers' transaction states. The first query and the last query both read the high watermarks.
+    /// The number of pipelined queries that the mirror sends to the source cluster in one attempt to find a consistent
+    /// failover point. The queries alternately read the high watermarks and the producers' transaction states. The
+    /// first query and the last query both read the high watermarks.
     package static let readingCount = 9
     package static let spacing = Duration.milliseconds(25)
     /// The minimum round-trip time to the source cluster at which pipelining the requests is useful. With a shorter
@@ -60,21 +63,22 @@ package struct PipelinedReadings {
         steps.append(Step(reading: reading, sent: sent, received: received))
     }
 
-    /// Returns true if `orderedReadings` may have to assume a minimum network delay to determine the order in which the
-    /// source cluster has executed the requests. That assumption is needed only if a request was sent before the
-    /// response to the previous request had arrived.
+    /// Returns true if the result of `orderedReadings` may rely on an assumed minimum network delay.
+    ///
+    /// Two requests overlap if the second request was sent before the first response arrived. Only for such requests
+    /// does `orderedReadings` need the assumption, to determine which request the source cluster executed first.
     package func assumesLinkDelay(shortestRoundTrip: Duration) -> Bool {
         let sorted = steps.sorted { $0.sent < $1.sent }
         return shortestRoundTrip > Self.margin
             && zip(sorted, sorted.dropFirst()).contains { $0.received > $1.sent }
     }
 
-    /// Returns the high watermarks that the source cluster has reported, with one element for each request, oldest
-    /// first. A request is omitted unless the source is certain to have executed it after the previous element's
-    /// request.
+    /// Returns the high watermarks that the source cluster has reported, in the order in which the source cluster
+    /// executed the requests. Each element is the result of one request. A request is omitted if its place in that
+    /// order is uncertain.
     ///
-    /// Each element also lists the producers that had no transaction marker in flight at some moment between those two
-    /// requests.
+    /// Each element also lists the producers that had no transaction marker in flight at some moment since the
+    /// preceding element was read.
     package func orderedReadings(shortestRoundTrip: Duration)
         -> [(
             highWatermarks: [TopicPartition: Offset],

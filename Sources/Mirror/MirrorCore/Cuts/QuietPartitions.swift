@@ -10,9 +10,9 @@ package import Model
 package struct QuietPartitions {
     /// A partition counts as quiet once its high watermark has not changed for this long.
     private static let quietPeriod = Duration.seconds(5)
-    /// The time for which the mirror stops using Fetch to read high watermarks after such a fetch has failed. During
-    /// this time, the mirror uses ListOffsets for all partitions. If the source cluster throttles fetches, this backoff
-    /// keeps the throttling from delaying every read of the high watermarks.
+    /// The backoff after a failed Fetch request for high watermarks. During the backoff, the mirror reads all high
+    /// watermarks with ListOffsets instead. Without the backoff, a source cluster that throttles fetches would delay
+    /// every read of the high watermarks.
     private static let failureBackoff = Duration.seconds(30)
 
     private struct Entry {

@@ -6,12 +6,13 @@ internal import InternalRecords
 /// cluster's topics read-only. It also decides when the mirror has copied all records of these topics, so that the
 /// failover can finish.
 ///
-/// Before the topics become read-only, the failover waits for the transactions that were open when it began. Otherwise,
-/// one long transaction would block all producers until that transaction ends.
+/// The topics become read-only only after the transactions that were open at the start of the failover have ended.
+/// Otherwise, all producers would be blocked while the failover waits for one long transaction.
 ///
 /// The log of a read-only topic can keep growing: a transactional producer aborts its transaction after each rejected
-/// write, and each abort appends a marker. The failover therefore does not wait for the newest log end offsets. It uses
-/// the first log end offsets that the mirror has read after the last data batch arrived (docs/design/mirror.md).
+/// write, and each abort appends a marker. The failover therefore does not wait for the newest log end offsets.
+/// Instead, it waits for fixed offsets: the log end offsets from the mirror's first reading after the last data batch
+/// arrived (docs/design/mirror.md).
 package struct SwitchProgress {
     /// How long the mirror waits after the source cluster's topics have become read-only, before it reads their final
     /// log end offsets. The wait is needed because a Kafka broker reports a new config shortly before its logs apply
@@ -24,11 +25,11 @@ package struct SwitchProgress {
     /// The time since which the source topics of the planned failover have been *quiet*: read-only, and without a new
     /// data batch. The value is nil if a topic that must be read-only is writable.
     private var quietSince: Instant?
-    /// For each partition, the end offset of the last data batch that the mirror has copied. The values date from the
-    /// time when the mirror last chose the offsets for a failover.
+    /// For each partition, the end offset of the last data batch that the mirror has copied. The values are updated
+    /// only when the mirror computes the offsets at which a failover would truncate the logs.
     private var dataEnds: [TopicPartition: Offset] = [:]
-    /// For each partition, the lowest log end offset that the source cluster has returned since its topics became
-    /// read-only and stopped receiving data batches (`quietSince`).
+    /// For each partition, the lowest log end offset that the source cluster has returned since the time `quietSince`.
+    /// Since that time, the source topics have been read-only and have received no data batches.
     private var sourceEnds: [TopicPartition: Offset] = [:]
 
     /// The source cluster's high watermark of each partition when the planned failover (`--switch`) began.
@@ -68,22 +69,25 @@ package struct SwitchProgress {
         }
     }
 
-    /// Returns true if the source cluster's topics have received no data batch for long enough to finish a planned
-    /// failover. The caller must then read the source's log end offsets before it searches for the next failover cut.
+    /// Returns true if writes to the source cluster's topics have stopped for long enough to finish a planned failover.
+    /// If the result is true, the caller must first read the source's log end offsets, and only then compute the
+    /// offsets at which the failover ends the logs.
     package func isQuiet(_ topics: [MirroredTopic], now: Instant) -> Bool {
         let isWritable = topics.contains(where: \.state.areProducersStopped)
         let time = isWritable ? Self.quietTime : Self.fencePropagationDelay
         return quietSince.map { now - $0 >= time } ?? false
     }
 
-    /// Records the source cluster's log end offsets. The high watermarks would omit batches that are not replicated
-    /// yet.
+    /// Records the source cluster's log end offsets. A planned failover needs these offsets instead of the high
+    /// watermarks, because the high watermarks exclude batches that the source cluster has not replicated yet.
     package mutating func receive(logEnds: [TopicPartition: Offset]) {
         sourceEnds.merge(logEnds) { min($0, $1) }
     }
 
-    /// Returns the reason why a planned failover (`--switch`) of `topics` cannot finish at `cut`. Returns nil if `cut`
-    /// has all records of these topics, so that the failover can finish.
+    /// Returns the reason why a planned failover (`--switch`) of `topics` cannot finish yet, or nil if it can finish.
+    ///
+    /// - Parameter cut: The offsets at which the failover would end the logs. The failover can finish only if all
+    ///   records of `topics` are below these offsets.
     package mutating func obstacle(
         to cut: MirrorCut, of topics: [MirroredTopic], now: Instant
     ) -> String? {

@@ -11,19 +11,20 @@ package import Model
 /// therefore reuses the confirmed metadata between two polls. `CutAttempt.needsConfirmation` decides when the metadata
 /// must be confirmed again.
 package struct TopologyCache {
-    /// The time that each source partition adds to the interval between two polls. A poll is a Metadata request that
-    /// the mirror sends to one source broker.
+    /// The interval between two Metadata requests with which the mirror polls the source cluster is this duration
+    /// multiplied by the number of source partitions. `MirrorSettings.refreshInterval` is the upper limit of the
+    /// interval.
     private static let pollIntervalPerPartition = Duration.milliseconds(5)
-    /// The time that each source partition adds to the interval between two confirmations, up to
-    /// `confirmationIntervalMax`. In a confirmation, the mirror checks its cached metadata by sending Metadata requests
-    /// to all source brokers.
+    /// The mirror confirms its cached metadata by sending Metadata requests to all source brokers. The interval between
+    /// two confirmations grows with the size of the source cluster: by this duration for each partition, up to
+    /// `confirmationIntervalMax`.
     private static let confirmationIntervalPerPartition = Duration.milliseconds(2)
     private static let confirmationIntervalMax = Duration.seconds(2)
 
     private struct Confirmation {
         let topology: ClusterTopology
-        /// The source cluster's high watermarks. The mirror read them first, and then verified that all source brokers
-        /// return the same metadata (`topology`).
+        /// The source cluster's high watermarks, which the mirror read just before it verified that all source brokers
+        /// return the same metadata.
         let highWatermarks: [TopicPartition: Offset]
         let time: Instant
         /// The consumer group offsets that the mirror fetched from the group coordinators just before it confirmed
@@ -41,16 +42,16 @@ package struct TopologyCache {
 
     package init(_ settings: MirrorSettings) { self.settings = settings }
 
-    /// The source cluster's high watermarks from just before the latest metadata check. That check verifies that all
-    /// source brokers return the same metadata. Nil if the cached metadata has not passed such a check.
+    /// The source cluster's high watermarks, as read just before the mirror last verified that all source brokers
+    /// return the same metadata. The value is nil if the cached metadata has not been verified in this way.
     package var confirmedHighWatermarks: [TopicPartition: Offset]? { confirmation?.highWatermarks }
 
-    /// Returns true if the mirror can use the consumer group offsets of `attempt` without requesting the metadata from
-    /// all source brokers again.
+    /// Returns true if the cached metadata is recent enough for the consumer group offsets in `attempt`. If it is not,
+    /// the mirror must request the metadata from all source brokers again.
     ///
-    /// The result is false if OffsetFetch has returned different offsets than at the last metadata check. An
-    /// OffsetFetch response does not say whether a transaction has committed the offsets. Such a transaction may also
-    /// have written to a new partition that is missing from the cached metadata.
+    /// The result is false if the offsets from OffsetFetch have changed since all source brokers last confirmed the
+    /// metadata. The new offsets may come from a transaction, which an OffsetFetch response does not show. That
+    /// transaction may also have written to a new partition that the cached metadata lacks.
     package func covers(_ attempt: CutAttempt) -> Bool {
         attempt.fetchedOffsets == nil || attempt.fetchedOffsets == confirmation?.fetchedOffsets
     }
@@ -60,8 +61,8 @@ package struct TopologyCache {
         return readTime.map { now - $0 >= interval } ?? true
     }
 
-    /// Returns the cached partitions and leaders on which all source brokers have agreed, or nil if the mirror's
-    /// coordinator must send a Metadata request.
+    /// Returns the source cluster's partitions and leaders from the cache. The cache holds only a result that all
+    /// source brokers have confirmed. Returns nil if the mirror's coordinator must send a new Metadata request.
     package func topology(now: Instant) -> ClusterTopology? {
         isPollDue(now: now) ? nil : confirmation?.topology
     }
@@ -74,10 +75,11 @@ package struct TopologyCache {
         (readTime, self.partitionCount) = (now, partitionCount)
     }
 
-    /// Caches the source cluster's partitions and leaders (`topology`), which all source brokers have confirmed.
+    /// Caches the source cluster's partitions and leaders (`topology`), after all source brokers have returned this
+    /// same metadata.
     ///
-    /// - Parameter attempt: The latest attempt to find failover offsets. This attempt must have finished reading the
-    ///   source's high watermarks before the brokers returned `topology`.
+    /// - Parameter attempt: The latest attempt to choose the offsets at which a failover would end the logs. This
+    ///   attempt must have finished reading the source's high watermarks before the brokers returned `topology`.
     package mutating func recordConfirmation(
         of topology: ClusterTopology, after attempt: CutAttempt, now: Instant
     ) {

@@ -9,31 +9,36 @@ package import Model
 /// A topic without transactions keeps all copied records. A topic with transactions is truncated to its failover cut,
 /// which is a set of end offsets that splits no transaction, unless the operator chooses to keep all copied records.
 package struct FailoverPlan {
-    /// A failover may remove the newest copied records from the logs so that no transaction is split. If these records
-    /// cover more than this period of time, the operator must confirm their removal with `--exact`.
+    /// The maximum time span of records that a failover removes without the operator's confirmation. A failover may
+    /// remove the newest copied records so that no transaction is split. To remove a longer span, the operator must
+    /// pass `--exact`.
     static let discardedPeriodMax = Duration.seconds(5)
     /// The maximum number of topics in the failover's summary, and the maximum number of partitions that the summary
     /// lists for one producer.
     private static let linesMax = 20
 
-    /// The selected topics. The state of each topic has the offsets at which the failover will end the topic's logs.
+    /// The topics that were selected for the failover. Each topic's `state` contains the end offsets that its
+    /// partitions will have after the failover.
     package private(set) var topics: [MirroredTopic] = []
-    /// One of the partitions whose leaders have not reported their progress, or nil if all leaders have reported. The
-    /// failover truncates such a partition to the failover offset that is stored in the metadata, even with
-    /// `--keep-copied`.
+    /// A partition whose leader has not reported how far it has copied the source, or nil if all leaders have reported.
+    /// Without a report, the failover truncates the partition to the offset that the mirror last stored in the
+    /// metadata, even with `--keep-copied`.
     package private(set) var unreportedPartition: TopicPartition?
     /// The topics that are known or assumed to lack records of the source cluster. A topic is known to lag if a
     /// partition leader has seen a source end offset beyond its own log end offset. A topic is assumed to lag if its
     /// initial copy has begun and is not known to have caught up.
     private(set) var laggingTopics: Set<TopicID> = []
-    /// Warnings that the failover can lose an application's latest output. The risk exists if the mirror has copied the
-    /// group offsets of an input topic up to a later time than the records of an output topic. The list has one warning
-    /// for each possible output topic with this risk.
+    /// Warnings that the failover can lose an application's latest output, with one warning for each affected topic.
+    ///
+    /// The risk exists if the copied group offsets of an input topic are newer than the copied records of an output
+    /// topic. After the failover, the input records then count as processed although their output is missing.
     private var olderCopies: [String] = []
     private let choice: FailoverChoice
-    /// For each topic with transactions, how far the mirror has copied beyond the offsets at which a failover splits no
-    /// transaction. `count` is the number of additional offsets. `period` is the time span in which their records were
-    /// written, or nil if it is unknown.
+    /// For each topic with transactions, how far the copied records extend beyond the failover offsets. The failover
+    /// offsets are the offsets at which a failover can end the logs without splitting a transaction.
+    ///
+    /// `count` is the number of copied offsets beyond that point. `period` is the time span in which the records at
+    /// these offsets were written, or nil if the time span is unknown.
     private var offsetsBeyondCut: [(topic: Identifier, count: Int64, period: Duration?)] = []
     /// Descriptions of the records beyond the failover offsets (the offsets at which a failover splits no transaction),
     /// by producer ID. A producer has one line of text for each partition in which it has such records.
@@ -53,17 +58,18 @@ package struct FailoverPlan {
             guard state.hasCut else { return nil }
             return state.isInCut ? clock.cutTime : Timestamp(state.cutTimeMs)
         }
-        // The mirrored topics for which committed consumer group offsets are stored, each with the time at which these
-        // offsets were read from the source cluster.
+        // Find the possible input topics of applications: the mirrored topics that have committed group offsets. Pair
+        // each topic with the time at which the mirror read these group offsets from the source cluster.
         let inputs = planner.mirror.topics.compactMap { topic -> (Identifier, Timestamp)? in
             let hasGroups = !planner.image.mirroredGroupOffsets(of: topic.id).groups.isEmpty
             return hasGroups ? time(ofCut: topic.state).map { (topic.name, $0) } : nil
         }
         for var topic in selected {
             let state = topic.state
-            // Do not plan where to end the logs of a topic that has already failed over. Also skip a topic that is
-            // being mirrored back to its original cluster, if its logs have not been truncated yet. These logs still
-            // have records that differ from the source cluster's records.
+            // Plan the offsets at which the failover ends the topic's logs, except in two cases:
+            // - The topic has already failed over.
+            // - The topic is in a failback (mirroring back to the original cluster), and its logs have not been
+            //   truncated yet. These logs still have records that differ from the mirror's source.
             if !state.phase.isDetached, state.phase != .logTruncation,
                 !state.partitions.contains(where: \.keepsOwnRecords)
             {
@@ -89,9 +95,11 @@ package struct FailoverPlan {
         }) {
             unreportedPartition = unreportedPartition ?? missing
         }
-        // A negative `sourceEndOffset` means that the leader does not know the source cluster's end offset. The topic
-        // is then paused or has failed, or the source has been unreachable since the leader's election. Such a topic
-        // counts as lagging if its initial copy has begun but not finished.
+        // If a partition leader does not know the source cluster's end offset, `sourceEndOffset` is negative. In that
+        // case, count the topic as lagging if its initial copy has begun but not finished.
+        //
+        // The end offset is unknown if the topic's mirroring is paused or has failed, or if the source has been
+        // unreachable since the leader's election.
         let isFirstCopy =
             topic.state.isInFirstCopy
             && topic.state.partitions.allSatisfy { $0.sharedEndOffset == 0 }
@@ -105,22 +113,22 @@ package struct FailoverPlan {
             recordExcess(of: topic, reports, cutTime: cutTime, now: now)
             guard choice == .keepCopied else { return }
         } else if topic.name.isRepartitionTopic {
-            // For a Kafka Streams repartition topic, discard the records after the stored failover offsets. Kafka
-            // Streams resumes from the matching group offsets, so it produces these records again. The discarded range
-            // may also be incomplete, because Kafka Streams deletes the records that it has processed.
+            // Truncate a Kafka Streams repartition topic at the failover offsets that are stored in the metadata. The
+            // consumer group offsets were stored for the same point. Kafka Streams resumes from these group offsets, so
+            // it produces the discarded records again. The discarded range may be incomplete anyway, because Kafka
+            // Streams deletes the records that it has processed.
             return
         }
         for report in reports {
             var cut = topic.state.partitions[Int(report.index)]
             // By default, keep the records up to the high watermark, because every possible new leader has these
-            // records. With `--keep-copied`, keep the records up to the log end offset. The kept records then match the
-            // producer state that the leader has reported, which describes the whole log.
+            // records. With `--keep-copied`, keep the records up to the log end offset, because the leader's report
+            // describes the producers' transactions as of that offset.
             let end = choice == .keepCopied ? report.logEndOffset : report.highWatermark
             guard end > cut.endOffset else { continue }
-            // The partition's failover offset moves forward to `end`. The failover commits the open transactions of
-            // `committedProducerIDs`, so remove each producer whose transaction ends between the old and the new
-            // offset. If such a producer has an open transaction at `end`, that is a later transaction, which the
-            // failover must abort.
+            // The failover will now end the log at `end` instead of `cut.endOffset`. `committedProducerIDs` lists the
+            // producers whose open transactions the failover commits. Keep a producer in that list only if the same
+            // transaction is still open at `end`. The failover must abort any later transaction of the producer.
             let stillOpen = report.producers.filter {
                 (0..<cut.endOffset).contains($0.openTransactionOffset)
             }
@@ -185,9 +193,9 @@ package struct FailoverPlan {
             }
             guard report.logEndOffset > cut.endOffset else { continue }
             count += report.logEndOffset - cut.endOffset
-            // A failover would remove the records beyond `cut.endOffset`. Estimate the time span in which they were
-            // written. Derive this time span from the mirror's replication lag if the lag is known. The records'
-            // timestamps are only a fallback, because they can be event times instead of write times.
+            // A failover would remove the records beyond `cut.endOffset`. Estimate how long a period of writes would be
+            // lost. Use the mirror's replication lag for the estimate if the lag is known. The records' timestamps are
+            // only a fallback, because they can be event times instead of write times.
             if let cutTime, report.isLagMeasured {
                 periods.append(max(now - cutTime - .milliseconds(report.lagMs), .zero))
             } else {
@@ -232,8 +240,9 @@ package struct FailoverPlan {
             """
     }
 
-    /// The lines of text that describe the failover to the operator. The lines list the records that the failover moves
-    /// out of the logs (sets aside). With `--keep-copied`, they list the transactions that can be incomplete instead.
+    /// The lines of text that describe the failover to the operator. By default, the lines list the records that the
+    /// failover moves out of the logs (sets aside). With `--keep-copied`, the failover keeps the copied records, so the
+    /// lines list the transactions that may be incomplete.
     package var summary: [String] {
         let unreported = unreportedPartition.map {
             "Partition \($0) has no leader that responds. Even with --keep-copied, every such partition ends at "

@@ -3,13 +3,13 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// A saved state of an idle source cluster. The mirror saves this state when its failover offsets (the offsets at which
-/// a failover would end the logs) include all records of the source. This type decides whether these offsets are still
-/// current (decision 0520).
+/// The state of the source cluster at a moment when the mirror had fully caught up (decision 0520). At that moment, a
+/// failover would have kept all records of the source. The mirror uses this state to check whether the source has
+/// stayed idle since then.
 ///
-/// While the source is idle, the mirror need not search for new failover offsets, and polls only for new topics,
-/// configs and ACLs. The mirror still notices a change in a mirrored partition, because the destination's leaders keep
-/// fetching from the source.
+/// While the source is idle, the mirror need not recompute the offsets at which a failover would end the logs. It polls
+/// only for new topics, configs and ACLs. The mirror still notices a change in a mirrored partition, because the
+/// destination's leaders keep fetching from the source.
 package struct IdleSource {
     package let topology: ClusterTopology
     private let phases: [TopicID: MirrorPhase]
@@ -17,11 +17,12 @@ package struct IdleSource {
     private let groupOffsets: [GroupPartition: GroupOffset]
 
     /// Captures the state of the source cluster at `cut`, which holds the offsets at which a failover would end the
-    /// logs. Returns nil during a planned failover. Also returns nil if any of these conditions is false:
+    /// logs. Returns nil in each of these cases:
     ///
-    /// - `cut` reaches the newest high watermark of every copied partition.
-    /// - `cut` includes the committed offsets of all consumer groups.
-    /// - `cut` is known to split no transaction.
+    /// - A planned failover is in progress.
+    /// - `cut` does not reach the newest high watermark of some copied partition.
+    /// - `cut` lacks the committed offsets of some consumer groups.
+    /// - `cut` may split a transaction.
     ///
     /// - Parameter topics: All topics of the mirror.
     package init?(at cut: MirrorCut, of topics: [MirroredTopic], in topology: ClusterTopology) {
@@ -38,12 +39,7 @@ package struct IdleSource {
         Dictionary(topics.map { ($0.id, $0.state.phase) }) { $1 }
     }
 
-    /// Returns an update that advances the timestamp of the stored failover offsets, without changing the offsets. The
-    /// destination cluster's leaders must have confirmed that every copied partition is unchanged in the source
-    /// cluster. Otherwise, this method returns nil.
-    ///
-    /// - Parameter queryTime: The time at which the query for `progress` was sent, which is before the leaders measured
-    ///   their lags.
+    /// True if the mirror was copying at least one partition when this state was saved.
     package var hasPartitions: Bool { !partitions.isEmpty }
 
     /// Returns an update that gives the stored failover offsets a newer timestamp, and leaves the offsets unchanged.
@@ -78,8 +74,8 @@ package struct IdleSource {
             && report.sourceStartOffset <= cut.logStartOffset
     }
 
-    /// Returns true if the source cluster's consumer groups still have the committed offsets that the mirror has stored
-    /// for a failover. Only the mirrored partitions are compared.
+    /// Returns true if the source cluster's committed group offsets (`current`) still equal the mirror's stored copy of
+    /// these offsets (`groupOffsets`). Only the mirrored partitions are compared.
     package func hasSameOffsets(as current: CutAttempt.GroupOffsets) -> Bool {
         var offsets: [GroupPartition: GroupOffset] = [:]
         switch current {

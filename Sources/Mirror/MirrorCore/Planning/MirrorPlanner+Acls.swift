@@ -47,11 +47,13 @@ extension MirrorPlanner {
     }
 
     /// Returns the metadata change that makes this cluster's copied ACLs match the source cluster's ACLs, or nil if
-    /// they already match. The controller rejects the change if it contains an ACL that may deny access and that
-    /// Martlet cannot represent, for example because of an unknown operation code.
+    /// they already match.
     ///
-    /// - Parameter configs: The configs of the source's topics, which show whether the mirror performs a failback of a
-    ///   topic.
+    /// The change can contain an ACL that Martlet cannot represent, for example because its operation code is unknown.
+    /// If such an ACL might deny access, the controller rejects the change.
+    ///
+    /// - Parameter configs: The configs of the source cluster's topics. They show whether the mirror is copying a topic
+    ///   back to this cluster after an earlier failover (a failback).
     package func follow(
         acls all: [ClusterMirrorChange.Acl], configs: [Identifier: SourceTopicConfigs] = [:]
     ) -> ClusterMirrorChange? {
@@ -69,7 +71,8 @@ extension MirrorPlanner {
         return result
     }
 
-    /// Returns a warning if this cluster keeps ACLs of a mirrored topic that the source cluster lacks.
+    /// Returns a warning if this cluster keeps ACLs for a mirrored topic, and these ACLs do not exist in the source
+    /// cluster.
     package func warning(
         aboutAclsMissingFrom acls: [ClusterMirrorChange.Acl],
         configs: [Identifier: SourceTopicConfigs] = [:]
@@ -93,12 +96,14 @@ extension MirrorPlanner {
         let scope: AclScope
         /// True if this mirror has created the ACL.
         let isCopied: Bool
-        /// True if the source cluster once had this ACL and has deleted it. Only a failback mirror, which copies topics
-        /// back to this cluster after a failover, can detect such a deletion. During the failover, the source cluster
-        /// stored a hash of each of its ACLs, and these hashes show which ACLs it had then.
+        /// True if the source cluster once had this ACL and has deleted it.
+        ///
+        /// The mirror can detect such a deletion only during a failback, when it copies topics back to this cluster
+        /// after a failover. At that failover, the cluster that is now the source stored a hash of each of its ACLs.
+        /// The mirror looks up this ACL in those hashes.
         let isRevoked: Bool
-        /// True if the ACL is a DENY rule that restricts a mirrored ALLOW rule, and that ALLOW rule stays in this
-        /// cluster. The mirror then keeps the DENY rule too.
+        /// True if the ACL is a DENY rule that the mirror must keep because of an ALLOW rule. The mirror keeps that
+        /// ALLOW rule in this cluster, and the DENY rule denies some of the access that the ALLOW rule grants.
         var restrictsKeptRule = false
 
         /// True if the mirror must delete this ACL from the local cluster.
@@ -119,9 +124,9 @@ extension MirrorPlanner {
         image.forEachAcl { id, rule in
             guard !source.contains(rule) else { return }
             let acl = ClusterMirrorChange.Acl(rule)
-            // `acls` contains only the source cluster's ACLs that the mirror copies. Any other ACL is missing from
-            // `acls` even if the source cluster still has it. `isRelevant` prevents such an ACL from counting as
-            // deleted in the source cluster.
+            // Treat the ACL as deleted in the source cluster only if the ACL is one that the mirror would copy
+            // (`isRelevant`). `acls` lists only such ACLs, so it does not show whether the source cluster still has any
+            // other ACL.
             let isRevoked = hashes.contains(acl.stableHash) && isRelevant(acl, scopes)
             found.append(
                 LocalAcl(
@@ -178,8 +183,10 @@ extension MirrorPlanner {
         return result
     }
 
-    /// Returns the hashes of the ACLs that the source cluster had when the topics failed over from this cluster to that
-    /// cluster. The result is empty unless this mirror is a failback, which copies these topics back to this cluster.
+    /// Returns the hashes of the ACLs that the source cluster had at the time of an earlier failover.
+    ///
+    /// The result is empty unless this mirror is a failback. In a failback, the topics have earlier failed over to the
+    /// current source cluster, and the mirror now copies them back to this cluster.
     private func failoverAclHashes(in configs: [Identifier: SourceTopicConfigs]) -> Set<Int64> {
         Set(
             mirror.topics.flatMap { topic -> [Int64] in
@@ -191,19 +198,22 @@ extension MirrorPlanner {
     }
 }
 
-/// The scope of an ACL: the kinds of topics that the ACL concerns.
+/// A set that states which topics an ACL concerns: mirrored topics, topics that have failed over, or topics outside the
+/// mirror.
 private struct AclScope: OptionSet {
     let rawValue: UInt8
 
     static let mirrored = AclScope(rawValue: 1)
     static let failedOver = AclScope(rawValue: 2)
-    /// The topics of this cluster that do not belong to the mirror, except for the internal topics.
+    /// The ACL concerns a non-internal topic of this cluster that does not belong to the mirror.
     static let unmirrored = AclScope(rawValue: 4)
 }
 
-/// A lookup table that determines whether an ACL concerns mirrored topics, topics that have failed over, or topics
-/// outside the mirror. A topic ACL concerns the topics that it matches. An ACL on another resource type, such as a
-/// group, concerns the topics on which the same principal has a topic ACL in this cluster.
+/// A lookup table that determines which kinds of topics an ACL is related to: mirrored topics, topics that have failed
+/// over, or topics outside the mirror.
+///
+/// A topic ACL is related to the topics that its pattern matches. Any other ACL, such as a group ACL, is related to the
+/// topics for which its principal has a topic ACL in this cluster.
 private struct AclScopes {
     static let anyPrincipal: Identifier = "User:*"
 
@@ -283,7 +293,8 @@ extension ClusterMirrorChange.Acl {
             principal == allow.principal
                 || [principal, allow.principal].contains(AclScopes.anyPrincipal)
         else { return false }
-        // Two resource patterns overlap if and only if one pattern matches the other pattern's prefix or literal name.
+        // Check whether some resource name matches both ACLs. It is sufficient to test each ACL against the literal
+        // name or the name prefix of the other ACL.
         return matches(allow.namePrefix.map { Identifier($0) } ?? allow.resourceName)
             || allow.matches(namePrefix.map { Identifier($0) } ?? resourceName)
     }

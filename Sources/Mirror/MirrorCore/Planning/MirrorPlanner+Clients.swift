@@ -10,7 +10,7 @@ package struct SourceClients {
     package var credentials: [ScramCredentialKey]? = []
     /// The source cluster's quotas, or nil if the source has rejected the request.
     package var quotas: [QuotaEntity: [String: Double]]? = [:]
-    /// The principals of the copied ALLOW rules, such as `User:ann`.
+    /// The principals, such as `User:ann`, that are named in the ALLOW ACLs that the mirror copies.
     package var principals: Set<Identifier> = []
     package var shareGroups: Set<Identifier> = []
     /// The groups whose offsets the source cluster does not let the mirror read.

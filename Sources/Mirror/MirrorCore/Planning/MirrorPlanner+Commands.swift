@@ -8,9 +8,8 @@ internal import TextFormats
 /// The metadata changes for the operator's commands that pause, resume or fail over mirrored topics. Repeating a
 /// command changes nothing.
 extension MirrorPlanner {
-    /// The threshold for the warning about a topic with outdated failover offsets, which are the offsets at which a
-    /// failover would end the topic's logs. The mirror warns if it computed these offsets more than this long before
-    /// its newest failover offsets.
+    /// The mirror warns if a topic's failover offsets are older than the mirror's newest failover offsets by more than
+    /// this duration. Failover offsets are the offsets at which a failover would end the topic's logs.
     private static let cutTimeDifferenceMax = Duration.seconds(5)
     /// The time that the brokers add to the timeout of a planned failover (`--switch`) before they cancel it. If the
     /// command-line tool is still running, the tool therefore cancels first, and can print the cause of the delay.
@@ -29,16 +28,16 @@ extension MirrorPlanner {
             throw MirrorError(
                 "Mirror \(mirror.name) has \(subject). List its topics with --describe.")
         }
-        // If the command stops mirroring all other topics, also stop mirroring the schema registry's topic. Otherwise,
-        // this cluster's schema registry would stay read-only.
+        // If a `--stop` command would leave the schema registry's topic as the only mirrored topic, stop mirroring that
+        // topic too. Otherwise, this cluster's schema registry would stay read-only.
         guard command.actionCode == ClusterMirrorAction.stop.rawValue,
             let schemas = schemas(remainingAfter: selected)
         else { return selected }
         return selected + [schemas]
     }
 
-    /// Returns the schema registry's topic if a failover of the topics in `detached` would leave it as the only
-    /// mirrored topic. Otherwise returns nil.
+    /// Returns the schema registry's topic if that topic would be the only mirrored topic left after the topics in
+    /// `detached` have failed over. Otherwise returns nil.
     private func schemas(remainingAfter detached: [MirroredTopic]) -> MirroredTopic? {
         let ids = Set(detached.map(\.id))
         let remaining = mirror.topics.filter { !$0.state.phase.isDetached && !ids.contains($0.id) }
@@ -93,10 +92,11 @@ extension MirrorPlanner {
                 + "--describe shows the cause. Correct the cause, or exclude the topic.")
     }
 
-    /// Returns the lines that show how the operator can make the source cluster's topics writable again, if the mirror
-    /// loses its connection to the source during a planned failover (`--switch`).
+    /// Returns instructions that tell the operator how to make the source cluster's topics writable again. The operator
+    /// needs these instructions if a planned failover (`--switch`) is cancelled while the mirror cannot reach the
+    /// source cluster.
     ///
-    /// - Parameter fenced: The configs of the source's topics that the switch makes read-only.
+    /// - Parameter fenced: The configs of the source topics that the planned failover makes read-only.
     package func unfencingInstructions(for fenced: [Identifier: SourceTopicConfigs]) -> [String] {
         let servers = mirror.definition.allProperties["bootstrap.servers"] ?? ""
         let commands = mirror.topics.compactMap { topic -> String? in
@@ -132,8 +132,9 @@ extension MirrorPlanner {
         return "These topics of the source are not mirrored and stay there: \(names)."
     }
 
-    /// Returns true if a topic's initial copy is still running, and the mirror has chosen new failover offsets for
-    /// other topics since that copy began. Failover offsets are the offsets at which a failover would end the logs.
+    /// Returns true if a topic has fallen behind the other topics during its initial copy. This means that the copy is
+    /// still running, and that only other topics have received new failover offsets since it began. Failover offsets
+    /// are the offsets at which a failover would end the logs.
     private func isLeftBehindInFirstCopy(_ state: MirroredTopicState) -> Bool {
         state.isInFirstCopy && mirror.cutTime ?? .none > mirror.cutTime(of: state)
     }
@@ -152,10 +153,12 @@ extension MirrorPlanner {
             + "failover, a transaction that spans an omitted topic and another topic can be incomplete."
     }
 
-    /// Returns a warning if the failover cut of one of `topics` (the offsets at which a failover would end its logs) is
-    /// much older than the mirror's newest cut. After a failover, that topic may lack an application's output records,
-    /// although the application's committed offsets show the input records as processed. The mirror can detect that two
-    /// topics are an application's input and output only if the application uses transactions.
+    /// Returns a warning if a failover would leave one of `topics` in a much older state than the most up-to-date
+    /// mirrored topic.
+    ///
+    /// That topic could then lack an application's output records, although the application's committed offsets show
+    /// the input records as processed. The mirror cannot always prevent this mismatch, because it recognizes related
+    /// input and output topics only if the application uses transactions.
     package func olderCut(among topics: [MirroredTopic]) -> String? {
         let times = topics.filter { !$0.state.phase.isDetached && $0.state.hasCut }
             .map { (topic: $0.name, time: mirror.cutTime(of: $0.state)) }
@@ -214,17 +217,17 @@ extension MirrorPlanner {
         .compactMap { $0 }
     }
 
-    /// Returns the lines that `--switch` prints before it changes anything.
+    /// Returns the messages that a planned failover (`--switch`) prints before it changes anything.
     ///
-    /// - Parameter fenced: The configs of the source cluster's topics that the switch makes read-only.
+    /// - Parameter fenced: The configs of the source topics that the failover makes read-only.
     package func notes(
         aboutSwitchOf topics: [MirroredTopic], fenced: [Identifier: SourceTopicConfigs]
     ) -> [String] {
         [movedGroups(of: topics)].compactMap { $0 } + unfencingInstructions(for: fenced)
     }
 
-    /// Returns a message that names the consumer groups that continue at the source cluster's committed offsets after a
-    /// failover of `topics`. Returns nil if there are no such groups.
+    /// Returns a message that lists the consumer groups whose committed offsets the mirror has copied for `topics`.
+    /// After a failover, these groups resume from the copied offsets. Returns nil if there are no such groups.
     private func movedGroups(of topics: [MirroredTopic]) -> String? {
         let groups = Set(
             topics.flatMap { image.mirroredGroupOffsets(of: $0.id).groups.map(\.groupID) })
@@ -256,8 +259,8 @@ extension MirrorPlanner {
     {
         let changes = plan.topics.filter { !$0.state.phase.isDetached }.map { topic in
             var stopping = topic
-            // If a topic fails over before its initial copy has finished, the failover may discard all records that
-            // were copied so far. Mark such a topic by setting `cutTimeMs` to -1. See `hasFailedOverUncopied`.
+            // Check whether the failover discards all copied records because the topic's initial copy has not finished.
+            // If so, set `cutTimeMs` to -1, so that `hasFailedOverUncopied` can recognize this case later.
             if topic.state.isInFirstCopy,
                 topic.state.partitions.allSatisfy({ $0.endOffset == 0 && $0.sharedEndOffset == 0 })
             {
@@ -274,11 +277,12 @@ extension MirrorPlanner {
         return result
     }
 
-    /// Returns the metadata change for a `--pause`, `--resume` or `--switch` command on `topics`.
+    /// Returns the metadata change for a `--pause`, `--resume` or `--switch` command on `topics`. The `--switch`
+    /// command performs a planned failover.
     ///
-    /// - Parameter fenced: The configs of the source cluster's topics that a switch makes read-only. For any other
-    ///   topic, the switch waits until the topic's producers have stopped.
-    /// - Parameter deadline: The time at which a switch times out.
+    /// - Parameter fenced: The source topics that the planned failover makes read-only, with their configs. If a topic
+    ///   is not listed here, the failover instead waits until the topic's producers have stopped.
+    /// - Parameter deadline: The time at which the planned failover times out.
     package func change(
         _ topics: [MirroredTopic], by action: ClusterMirrorAction,
         fenced: [Identifier: SourceTopicConfigs] = [:], deadline: Timestamp = Timestamp(0)
@@ -297,8 +301,8 @@ extension MirrorPlanner {
                     "The command does not apply to topic \(topic.name), which is in the state "
                         + "\(phase.name). \(advice)\(topic.state.failure)")
             }
-            // Skip a topic that is already in the requested phase. A repeated `--switch` is the exception, because it
-            // replaces the deadline.
+            // Skip a topic that is already in the requested phase. The exception is a repeated request for a planned
+            // failover (`--switch`), because that request sets a new deadline for the failover.
             guard next != phase || next == .switching else { continue }
             if next == .switching { topic.state.switchDeadlineMs = deadline.rawValue }
             if next == .switching, phase != .switching {

@@ -42,9 +42,9 @@ extension MirrorPlanner {
 
     /// Returns the compacted topics among the topics in `cut`.
     ///
-    /// The caller must read the source cluster's `compactionConfigs` of these topics, and must do so after reading the
-    /// high watermarks for `cut`. The reason is that `cut` lets this cluster compact more records, and that compaction
-    /// must use the source's current settings.
+    /// Applying `cut` allows this cluster to compact more records of these topics. That compaction must use the source
+    /// cluster's current settings. The caller must therefore first read the high watermarks for `cut`, and then read
+    /// the source cluster's `compactionConfigs` of the returned topics.
     ///
     /// - Parameter cut: A metadata change that advances the offsets at which a failover would end the logs.
     package func compactedTopics(in cut: ClusterMirrorChange) -> [Identifier] {
@@ -56,12 +56,12 @@ extension MirrorPlanner {
         }
     }
 
-    /// Returns `cut` with the source cluster's topic configs added. `cut` is a metadata change that stores new failover
-    /// offsets.
+    /// Adds the source cluster's topic configs to `cut` and returns the result. `cut` is a metadata change that
+    /// advances the offsets at which a failover would end the logs.
     ///
-    /// The new offsets allow this cluster to compact more records, so the configs must be updated in the same change.
-    /// Otherwise this cluster could compact a record under a cleanup policy that was already outdated when the source
-    /// cluster received the record.
+    /// This cluster compacts only the records below these offsets, so advancing the offsets exposes more records to
+    /// compaction. The configs must therefore be updated in the same change. Otherwise this cluster could compact
+    /// records that were written after the source topic had disabled compaction.
     package func cut(
         _ cut: ClusterMirrorChange, applying configs: [Identifier: SourceTopicConfigs]
     ) -> ClusterMirrorChange {

@@ -4,13 +4,17 @@ package import InternalRecords
 package import Metadata
 package import Model
 
-/// The methods that derive the metadata changes for storing new failover cuts (the offsets at which a failover would
-/// end the logs). They also derive the changes that advance the log start offsets while no new cut can be found
-/// (docs/design/mirror.md and decision 0501).
+/// The methods that plan the metadata changes for a mirror's failover offsets, which are the offsets at which a
+/// failover would truncate the logs (docs/design/mirror.md and decision 0501).
+///
+/// Normally, a change stores new failover offsets. While the mirror cannot find new failover offsets, a change only
+/// advances the log start offsets.
 extension MirrorPlanner {
-    /// Returns true if `change`, which `store(_:finishesSwitch:)` has returned, must be written to the metadata log. A
-    /// change that only updates the timestamp of the failover offsets is written at most once a minute, so that an idle
-    /// mirror does not fill the metadata log.
+    /// Returns true if `change` must be written to the metadata log. `change` is a result of
+    /// `store(_:finishesSwitch:)`.
+    ///
+    /// While a mirror is idle, its changes update only a timestamp. Such a change is written at most once a minute, so
+    /// that the mirror does not fill the metadata log.
     package func isWorthStoring(_ change: ClusterMirrorChange) -> Bool {
         guard change.topics.isEmpty else { return true }
         guard change.cutTimeMs >= 0 else { return false }
@@ -86,9 +90,11 @@ extension MirrorPlanner {
 
     /// Returns the stored group offsets of one topic, updated with the group offsets in `new`.
     ///
-    /// Each new offset is clamped to the range of offsets that the partition would have after a failover. The new
-    /// offset can be below that range if an application has committed a later offset and then deleted its consumed
-    /// records. Without the clamping, the group would reset its position.
+    /// Each new offset is clamped between the log start offset and the log end offset that the partition would have
+    /// after a failover. Without the clamping, the group would reset its position.
+    ///
+    /// For example, an application may commit again after the mirror has read the group's offset, and then delete the
+    /// records that it has consumed. The offset in `new` is then below the log start offset.
     private func merge(
         _ new: [(key: GroupPartition, value: GroupOffset)], of cut: MirrorCut,
         into stored: MirroredGroupOffsets, topic: Identifier, _ state: MirroredTopicState
@@ -116,9 +122,11 @@ extension MirrorPlanner {
             })
     }
 
-    /// Returns the message for a topic that takes part in transactions but is not being copied. Such a topic keeps the
-    /// mirror from advancing the offsets at which a failover would end the other topics' logs. The message explains
-    /// why.
+    /// Returns a message that explains why `topic` keeps the mirror from advancing the failover offsets (the offsets at
+    /// which a failover would end the logs).
+    ///
+    /// The topic takes part in transactions, but is not being copied. Newer failover offsets for only the other topics
+    /// could therefore split a transaction.
     package static func explanation(ofNotCopied topic: MirroredTopic) -> String {
         let state = topic.state
         let cause =
@@ -131,12 +139,15 @@ extension MirrorPlanner {
     }
 
     /// Returns the metadata change that advances this cluster's log start offsets toward the source cluster's log start
-    /// offsets, or nil if no offset can advance. Usually these offsets advance with each new failover cut (the offsets
-    /// at which a failover would end the logs). A full disk prevents new cuts, so this change is then needed to free
-    /// disk space.
+    /// offsets. Returns nil if no offset can advance.
     ///
-    /// The change keeps the records that a consumer group has consumed in the source cluster since the stored cut.
-    /// After a failover, the group resumes at its offset in that cut, and reads these records again.
+    /// Usually the log start offsets advance whenever the mirror stores new failover offsets (the offsets at which a
+    /// failover would end the logs). On a full disk, the mirror gets no new failover offsets, so it needs this separate
+    /// change to free disk space.
+    ///
+    /// After a failover, a consumer group resumes at the group offset that the mirror stored last. The group may have
+    /// consumed further records in the source cluster since then. The change does not delete these records, because the
+    /// group would read them again.
     ///
     /// - Parameters:
     ///   - starts: The source's log start offsets.

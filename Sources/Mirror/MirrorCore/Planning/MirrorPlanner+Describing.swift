@@ -17,14 +17,13 @@ extension MirrorPlanner {
             && mirror.topics.allSatisfy { $0.state.phase == .stopped }
     }
 
-    /// Returns the description of the mirror. Of the mirror's properties, the description contains only
-    /// `bootstrap.servers`.
+    /// Returns the description of the mirror. The description omits all config properties except `bootstrap.servers`.
     ///
     /// - Parameters:
-    ///   - localTime: The current time. It is used only if the mirror's coordinator has not reported its own time. The
-    ///     times of the failover cuts come from the coordinator's clock.
-    ///   - listsFailures: False to omit the failed topics from the problems. The description of each topic still
-    ///     includes its failure.
+    ///   - localTime: The current time on this node. It is used only if the mirror's coordinator has not reported its
+    ///     own time. The coordinator's clock is preferred, because the mirror's stored timestamps come from that clock.
+    ///   - listsFailures: False to omit the failed topics from the mirror's list of problems. The description of each
+    ///     topic still includes its failure.
     package func describe(
         _ progress: MirrorProgress, localTime: Timestamp, listsFailures: Bool = true
     )
@@ -71,7 +70,8 @@ extension MirrorPlanner {
         return result
     }
 
-    /// The reasons why a failover could split a transaction, or could lose an application's output.
+    /// Warnings about inconsistencies that a failover could cause. A failover could keep only part of a transaction. It
+    /// could also lose an application's output records although the committed offsets show the input as processed.
     private var consistencyWarnings: [String] {
         let active = mirror.topics.filter { !$0.state.phase.isDetached }
         let chained = active.compactMap { topic in
@@ -114,8 +114,9 @@ extension MirrorPlanner {
             if let partition = described.partitions.first(where: { !$0.problem.isEmpty }) {
                 return ["Partition \(topic.name)-\(partition.index): \(partition.problem)"]
             }
-            // Check the age of this topic's own failover cut (the offsets at which a failover would end its logs). The
-            // check of the whole mirror covers only the newest cut, and so misses a topic with an older cut or no cut.
+            // Check whether this topic's failover offsets (the offsets at which a failover would end its logs) are too
+            // old or missing. The mirror-wide check would not notice, because it looks only at the newest failover
+            // offsets.
             let state = topic.state
             guard !state.isInCut, state.phase != .stopping,
                 isOverdue(mirror.cutTime(of: state), at: now)

@@ -37,8 +37,7 @@ extension MirrorPlanner {
         package var warnings: [String] = []
     }
 
-    /// The maximum number of topic names that the mirror's definition stores for topics that are selected but cannot be
-    /// copied.
+    /// The maximum number of topics that the mirror records in the cluster metadata as selected but impossible to copy.
     private static let unprotectedTopicsMax = 100
     /// The largest number of groups or topics that a message lists.
     static let listedNamesMax = 10
@@ -172,10 +171,9 @@ extension MirrorPlanner {
     /// Returns the metadata change that starts to mirror a source topic whose name matches the mirror's patterns. The
     /// change creates the topic in this cluster, or uses an existing empty topic with the same name.
     ///
-    /// - Parameter isNew: True if the source topic was created after the mirror last computed its failover offsets (the
-    ///   offsets at which a failover would end the logs). A failover at those offsets leaves the topic empty. All later
-    ///   failover offsets must cover the topic, because an application may already have written to the topic in a
-    ///   transaction.
+    /// - Parameter isNew: True if the source topic was created after the mirror last computed the offsets at which a
+    ///   failover would truncate the logs. Until the next computation, a failover leaves the new topic empty. Every
+    ///   later computation must include the new topic, because a transaction may already have written to the topic.
     package func discover(
         _ candidate: Candidate, isNew: Bool = true, progress: MirrorProgress,
         defaultReplicationFactor: Int, now: Timestamp
@@ -192,8 +190,8 @@ extension MirrorPlanner {
         return change([try adopt(existing, as: candidate, state)])
     }
 
-    /// Returns the source topics that the mirror's patterns select but that are not mirrored yet. The result omits a
-    /// topic that another mirror of this cluster copies or has failed over.
+    /// Returns the source topics that match the mirror's patterns but are not mirrored yet. The result omits the topics
+    /// that belong to another mirror of this cluster, even if these topics have already failed over.
     package func missingTopics(among source: [Identifier: SourceTopic]) -> [Identifier] {
         Set(source.keys).subtracting(mirror.topics.map(\.name)).filter { name in
             guard settings.selects(topic: name) else { return false }
@@ -341,9 +339,9 @@ extension MirrorPlanner {
                 result.diverged.append(candidate.name)
             case .failedOver where knownDiverged.contains(candidate.name):
                 result.diverged.append(candidate.name)
-            // Report that the topic is still writable in the former source cluster, but only if the latest failover was
-            // to this cluster. If the latest failover was to the other cluster, that cluster's mirror does the
-            // reporting.
+            // The topic has failed over to this cluster, but is still writable in the former source cluster, so report
+            // the topic. After a failover in the opposite direction, the other cluster's mirror reports the topic
+            // instead.
             case .failedOver(let failover)
             where failover.promoted == .local && !candidate.configs.isFenced:
                 result.writable.append(candidate.name)
@@ -369,16 +367,16 @@ extension MirrorPlanner {
         }
         let unlimited = MirroredTopicState.PartitionCut.unlimited
         (state.phase, state.cutTimeMs) = (.logAlignment, max(origin.cutTimeMs, 0))
-        // Store the time of the failback, so that the group coordinators can rewind the offsets that were committed in
-        // this cluster before the failback. The time is not needed if this cluster was the source of a planned
-        // failover, because this cluster then has no records that the other cluster lacks.
+        // Store the failback's time. The group coordinators use it to rewind older offset commits, which may refer to
+        // records that only this cluster has. Skip this step if a planned failover had moved the topic away from this
+        // cluster, because the other cluster then has all of this cluster's records.
         if failover.promoted == .local || !origin.wasSwitched {
             state.failbackTimeMs = now.rawValue
         }
         for index in state.partitions.indices {
             // Copy a Kafka Streams repartition topic again from its start, because the local log may lack records that
-            // are still needed. Streams deletes records once it has processed them in this cluster, but the application
-            // in the source cluster may not have processed them yet.
+            // are still needed. The Streams application in the local cluster has deleted the records that it processed.
+            // However, the application in the source cluster may not have processed these records yet.
             let isShared = index < origin.partitions.count && !name.isRepartitionTopic
             state.partitions[index] = .init(
                 endOffset: unlimited, stableOffset: unlimited,
@@ -440,10 +438,11 @@ extension MirrorPlanner {
 
     // MARK: Leftover topics
 
-    /// Returns the *leftover* topics of a failback: the topics that the command's patterns select, but that exist only
-    /// in this cluster. Such a topic may have been created too late to be copied before the earlier failover. The
-    /// failback does not truncate a leftover topic. That topic can therefore keep one part of a transaction while the
-    /// failback removes the other parts from the mirrored topics.
+    /// Returns the topics that a failback command selects but cannot mirror, because they exist only in this cluster.
+    /// For example, such a topic may have been created too late to be copied before the earlier failover.
+    ///
+    /// The failback truncates the mirrored topics, but not the returned topics. The failback can therefore split a
+    /// transaction that wrote to both kinds of topics.
     private func topics(leftOverBy command: ClusterMirrorCommand, sourceTopics: Set<Identifier>)
         throws(MirrorError) -> [TopicImage]
     {
@@ -477,16 +476,16 @@ extension MirrorPlanner {
 
 extension MirroredTopicState {
     /// Prepares the state for mirroring into an existing topic that was empty when the mirror checked it. A producer
-    /// may have written to the topic since that check. The topic therefore starts in the read-only phase
-    /// `logAlignment`, in which the partition leaders verify that it is still empty.
+    /// may have written to the topic since then, so the partition leaders must verify that it is still empty. They do
+    /// so in the mirror phase `logAlignment`, during which the topic is read-only.
     fileprivate mutating func beginAdoption() {
         let unlimited = PartitionCut.unlimited
         phase = .logAlignment
         partitions = partitions.map { _ in .init(endOffset: unlimited, stableOffset: unlimited) }
     }
 
-    /// True if the mirror is about to use an existing empty topic as its destination, and is waiting for the partition
-    /// leaders to confirm that the topic is still empty.
+    /// True if the mirror is waiting to use an existing empty topic as its destination. The partition leaders must
+    /// first confirm that the topic is still empty.
     var isBeingAdopted: Bool {
         failbackTimeMs < 0
             && partitions.allSatisfy { $0.keepsOwnRecords && $0.ownRecordsOffset == 0 }

@@ -5,9 +5,9 @@ package import InternalRecords
 package import Metadata
 package import Model
 
-/// The decisions that change a mirror. Each method derives a `ClusterMirrorChange` from one metadata image and from the
-/// responses of the source cluster or of the destination's leaders. The controller rejects the change if the mirror has
-/// changed since that image.
+/// A planner that decides how a mirror's metadata must change. Each method computes a `ClusterMirrorChange`. The inputs
+/// are one metadata image, and the responses from the source cluster or from the destination's partition leaders. The
+/// controller rejects the change if the mirror has been modified since that image.
 package struct MirrorPlanner {
     typealias TopicChange = ClusterMirrorChange.TopicChange
 
@@ -34,9 +34,8 @@ package struct MirrorPlanner {
 
     /// Returns a `ClusterMirrorChange` with the changes in `topics`.
     ///
-    /// If this change fails over the last mirrored topics, it also clears the patterns that select the topics to
-    /// mirror. Without these patterns, the mirror adds no new topics when an unreachable source cluster becomes
-    /// reachable again.
+    /// If this change fails over the last mirrored topics, it also clears the mirror's list of topic name patterns.
+    /// Otherwise the mirror would start to copy new topics as soon as the source cluster is reachable again.
     ///
     /// - Parameter detached: The topics that start to fail over with this change.
     func change(_ topics: [TopicChange], detaching detached: [MirroredTopic] = [])
@@ -56,14 +55,16 @@ package struct MirrorPlanner {
         return change
     }
 
-    /// Returns the metadata change that moves a topic to another mirror phase. If the mirror stops copying the topic,
-    /// the change also stores the time at which the topic's failover offsets were last computed.
+    /// Returns the metadata change that moves a topic to another mirror phase.
+    ///
+    /// The mirror periodically computes the offsets at which a failover would truncate the topic's logs. If the topic
+    /// is not copied in the new phase, the change also stores the time of the latest such computation.
     func change(_ topic: MirroredTopic, to phase: MirrorPhase, failure: String = "") -> TopicChange
     {
         var state = topic.state
-        // The topics that are being copied share the time of the mirror's latest failover offsets (`cutTime`). That
-        // time keeps advancing, so a topic that is no longer copied must store its own time. The phase `logTruncation`
-        // is an exception, because it comes before the copying begins.
+        // The mirror stores one timestamp (`cutTime`) for all topics that it is copying: the time up to which the
+        // copies are complete. That timestamp keeps advancing, so save its current value in the topic's own state when
+        // the copying stops. Skip this step for the phase `logTruncation`, in which the copying has not begun yet.
         if !phase.isCopying, phase != .logTruncation {
             (state.cutTimeMs, state.isInCut) = (mirror.cutTime(of: state).rawValue, false)
         }
@@ -120,8 +121,9 @@ package struct MirrorPlanner {
             for index in indexes {
                 topic.state.partitions[index].endOffset = reports[index].sharedEndOffset
                 // The log will be truncated to the last record that both clusters have, and that record can be in the
-                // middle of a transaction. Therefore hide all records from `read_committed` consumers until the mirror
-                // has found offsets that split no transaction.
+                // middle of a transaction. Therefore hide all records from `read_committed` consumers for now. The
+                // records become visible when the mirror has found end offsets at which every transaction is either
+                // fully included or fully excluded.
                 topic.state.partitions[index].stableOffset = 0
             }
             return change(topic, to: .logTruncation)
@@ -176,15 +178,16 @@ package struct MirrorPlanner {
                 .flatMap(\.finishedOffsetsPartitions))
     }
 
-    /// Returns the metadata change that completes a topic's failover and makes the topic writable. The change records,
-    /// for each partition, the offset at which the records that were copied from the source end.
+    /// Returns the metadata change that completes a topic's failover and makes the topic writable. For each partition,
+    /// the change stores the end offset of the mirrored records.
     private func finishFailover(of topic: MirroredTopic, _ reports: [ClusterMirrorReport.Partition])
         -> TopicChange
     {
         var (topic, failure) = (topic, topic.state.failure)
-        // If the operator has cancelled a failback, this topic lacks the source cluster's newer records. The source
-        // cluster must then not treat this topic as the result of a failover. Clear `failoverEpoch` (the leader epoch
-        // in which the topic failed over) to prevent that. The operator can then start the failback again.
+        // A failback mirrors a topic back to its original cluster. If the operator has cancelled a failback to this
+        // cluster, this topic lacks the other cluster's newer records. The other cluster must then not conclude that
+        // the topic has failed over to this cluster, so clear the leader epoch of the failover (`failoverEpoch`). The
+        // operator can then start the failback again.
         if topic.state.partitions.contains(where: \.keepsOwnRecords) {
             topic.state.failoverEpoch = -1
         }
@@ -211,9 +214,11 @@ package struct MirrorPlanner {
 
     // MARK: Changes of the source
 
-    /// Returns the metadata change that adapts the mirrored topics to the source cluster's topics, partition counts,
-    /// leader epochs and configs, or nil if nothing differs. Before it submits the change, the caller must verify that
-    /// all source brokers return the metadata in `source`.
+    /// Returns the metadata change that brings the mirrored topics up to date with the source cluster, or nil if
+    /// nothing differs. The method compares the topics, their partition counts, their leader epochs and their configs.
+    ///
+    /// Before submitting the change, the caller must verify that every source broker reports the same topic metadata as
+    /// `source`.
     ///
     /// - Parameter configs: The source cluster's configs of the topics that are due for a config comparison.
     package func follow(
@@ -257,8 +262,9 @@ package struct MirrorPlanner {
         if added > 0 || lowest < Int64(source.highestLeaderEpoch.rawValue) + Self.epochMarginMin {
             result.minLeaderEpoch = Self.leaderEpoch(above: source)
         }
-        // Copy the configs only while the topic's records are being copied. A failback must not change the retention or
-        // compaction settings before the partition leaders have verified the records that both clusters share.
+        // Copy the configs only in the phases in which the mirror copies the topic's records. In a failback, the
+        // partition leaders first verify the records that both clusters share. The retention and compaction settings
+        // must not change until that verification is complete.
         if let configs, state.phase.isCopying {
             result.configs = configChanges(of: topic.name, to: configs).changes
         }

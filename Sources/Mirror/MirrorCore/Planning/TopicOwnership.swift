@@ -1,25 +1,30 @@
 package import InternalRecords
 package import Model
 
-/// The state machine that determines which of two clusters (sites) owns a topic, and whether a command may change the
-/// direction of the topic's mirror (decision 0502).
+/// The state machine that determines which of two clusters owns a topic. It also determines whether a command may
+/// change the direction in which the topic is mirrored (decision 0502).
 ///
-/// Neither site stores this state. The state is derived from the mirror states and the log end offsets of both sites.
+/// Neither cluster stores this state. The state is derived from the mirror states and the log end offsets of both
+/// clusters.
 ///
 ///     unrelated ──start──► mirroring ──stop, switch──► failedOver ──the former source takes a write──► diverged
 ///                              ▲                           │                                              │
 ///                              └────────── start, in either direction ────────────────────────────────────┘
 ///
-/// A `--start` command in the former source is a *failback*. A `--start` command in the former destination *resumes*
-/// the mirror, for example after a failover test. In both cases, the site that runs the command moves the records that
-/// it has written since the failover out of its logs (sets them aside).
+/// After a failover, the operator can run `--start` on either cluster:
+///
+/// - On the former source cluster, the command reverses the direction of the mirror (a *failback*).
+/// - On the former destination cluster, the command *resumes* the mirror, for example after a failover test.
+///
+/// In both cases, that cluster removes from its logs the records that it has written since the failover, and keeps a
+/// copy of these records.
 package enum TopicOwnership: Equatable {
     /// The topics of the two clusters have no records in common.
     case unrelated
     /// The cluster `source` owns the topic, and the other cluster has a read-only copy.
     case mirroring(source: Site)
-    /// The topic has failed over, and the former source cluster has no records beyond the offsets at which the failover
-    /// happened.
+    /// The topic has failed over, and the former source cluster has no records that the failover left behind or that
+    /// were written later.
     case failedOver(Failover)
     /// The topic has failed over, but the former source cluster has records beyond the offsets at which the failover
     /// happened. The other cluster lacks these records.
@@ -61,13 +66,13 @@ package enum TopicOwnership: Equatable {
     package struct Failover: Equatable {
         /// The cluster in which the failover has made the topic writable.
         package let promoted: Site
-        /// The topic's mirror state in the cluster that the topic has failed over to (`promoted`).
+        /// The topic's mirror state, as stored in the cluster in which the failover made the topic writable.
         let state: MirroredTopicState
         /// The number of records that only the local cluster has in this topic. The number is computed from offset
         /// ranges.
         package let localWrites: Int64
-        /// The number of offsets of the topic that exist only in the other cluster, and not in the cluster that
-        /// executes the command.
+        /// The number of offsets in this topic that only the remote cluster has. The local cluster, which executes the
+        /// command, lacks these offsets.
         package let remoteWrites: Int64
         /// True if the former source is still read-only because of a planned failover (`--switch`).
         let isSourceFenced: Bool
@@ -85,8 +90,8 @@ package enum TopicOwnership: Equatable {
         case adoptIfEmpty
         /// The mirror can start after it has truncated the local topic to the records that both clusters share.
         case align(Failover)
-        /// Starting the mirror would remove (set aside) records that only the local topic has, and the operator has not
-        /// agreed to that.
+        /// The mirror cannot start without the operator's consent, because it would remove records that only the local
+        /// topic has. The brokers would keep the removed records on disk, outside the log.
         case requireConsent(Failover)
         /// The command is rejected, because the other cluster already mirrors the topic from this cluster. Mirroring in
         /// both directions would form a cycle.
@@ -115,8 +120,8 @@ package enum TopicOwnership: Equatable {
         _ state: MirroredTopicState, promoted: Site, local: TopicState, remote: TopicState
     ) {
         let (new, former) = promoted == .local ? (local, remote) : (remote, local)
-        // Do not count the offsets that the former source has appended while it was read-only. These offsets hold only
-        // abort markers, of transactions whose writes were rejected.
+        // After a planned failover, the topic is read-only in the former source cluster. That cluster can still append
+        // abort markers for the transactions whose writes it has rejected. Do not count these markers as writes.
         let isFenced = state.wasSwitched && former.isFenced
         var (newWrites, formerWrites): (Int64, Int64) = (0, 0)
         for index in 0..<max(new.logEnds.count, former.logEnds.count) {
@@ -160,8 +165,8 @@ extension MirroredTopicState {
     fileprivate func sharedRange(of index: Int) -> (end: Int64, markerCount: Int64) {
         guard index < partitions.count else { return (0, 0) }
         let cut = partitions[index]
-        // A negative `failoverEpoch` means that the topic's failback was cancelled. In that case, the log still ends
-        // with records that the other cluster lacks. Return `sharedEndOffset`, which excludes these records.
+        // A negative `failoverEpoch` means that an attempt to fail the topic back was cancelled. The log then still
+        // ends with records that exist only in this cluster. Return `sharedEndOffset`, which excludes these records.
         guard failoverEpoch >= 0 else { return (cut.sharedEndOffset, 0) }
         return (cut.endOffset, max(0, cut.failoverMarkerCount))
     }

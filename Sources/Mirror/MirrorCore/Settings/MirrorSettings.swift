@@ -115,8 +115,8 @@ package struct MirrorSettings {
         "message.downconversion.enable",
     ]
 
-    /// The interval between two comparisons of both clusters' topic configs grows with the number of mirrored topics.
-    /// Each additional set of this many topics adds one `refreshInterval`.
+    /// The number of mirrored topics that lengthens `comparisonInterval` by one `refreshInterval`. The more topics a
+    /// mirror has, the less often it compares the topic configs of the two clusters.
     private static let topicsPerRefreshInterval = 10
     private static let comparisonDelayMax = Duration.seconds(55)
 

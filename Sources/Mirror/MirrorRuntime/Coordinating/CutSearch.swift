@@ -16,22 +16,22 @@ internal import ServerCore
 final class CutSearch {
     struct Outcome {
         let cut: MirrorCut
-        /// The reason why some topics have no new failover cut, or nil.
+        /// The reason why the search has found no new failover offsets for some topics, or nil if there was no problem.
         let problem: BackupError?
     }
 
-    /// The pause before the source cluster's high watermarks are read again, and before the destination's leaders are
-    /// queried again.
+    /// The delay before this search repeats a query. The search repeatedly reads the source cluster's high watermarks,
+    /// and repeatedly asks the destination's partition leaders how far they have copied.
     private static let pause = Duration.milliseconds(20)
-    /// How long the search for new failover offsets may continue after its first attempt (`CutAttempt`). During this
-    /// time, the search waits for lagging partitions or reads the high watermarks again.
+    /// How long the mirror keeps searching for new failover offsets after its first attempt (`CutAttempt`). Failover
+    /// offsets are the offsets at which a failover would end the logs. During this time, the mirror waits for lagging
+    /// partitions or reads the high watermarks again.
     ///
-    /// The timeout is short because a lagging topic delays all other topics: no topic gets its new failover offsets
-    /// until the search ends.
+    /// The timeout is short because no topic gets new failover offsets until the search ends. One lagging topic
+    /// therefore delays all other topics.
     private static let waitTimeout = Duration.seconds(1)
     /// How long the mirror pipelines its requests for the source cluster's high watermarks (see `PipelinedReadings`).
-    /// Pipelining starts when the mirror cannot determine whether a transaction lies before or after the offsets that
-    /// it is choosing for a failover.
+    /// The mirror starts pipelining when it cannot decide whether a failover would keep a transaction.
     private static let overlapDuration = Duration.seconds(60)
 
     private let coordinator: MirrorCoordinator
@@ -130,9 +130,9 @@ final class CutSearch {
         PipelinedHighWatermarkReader(of: partitions, in: topology, for: coordinator).run {
             [self] readings, failure in
             let roundTrip = coordinator.roundTrips.shortest
-            // Record whether the mirror has to assume a minimum network delay to infer the order in which the source
-            // brokers executed the pipelined requests. With a single source broker the order is known, because a broker
-            // executes the requests of one connection in order.
+            // The high watermark requests were pipelined, so the mirror must infer the order in which the source
+            // brokers executed them. Record whether that inference assumes a minimum network delay. A single source
+            // broker needs no such assumption, because a broker executes the requests of one connection in order.
             attempt.assumesLinkDelay =
                 topology.brokers.count > 1
                 && readings.assumesLinkDelay(shortestRoundTrip: roundTrip)
@@ -142,8 +142,9 @@ final class CutSearch {
                     producersWithoutPendingMarkers: reading.producersWithoutPendingMarkers)
             }
             sourceFailure = sourceFailure ?? failure
-            // `orderedReadings` omits a response if the source cluster may have executed its request out of order. If
-            // too few responses remain, read the high watermarks again, with one request at a time.
+            // The loop above skips a response if the source brokers may have executed the pipelined requests in a
+            // different order than they were sent. If too few responses remain, read the high watermarks again, with
+            // one request at a time.
             continueReadings(of: attempt)
         }
     }
@@ -168,9 +169,9 @@ final class CutSearch {
         guard attempt.readingCount < HighWatermarkReadings.readingsPerSearch else {
             return needsConfirmation ? confirm(attempt) : finish(attempt)
         }
-        // ListTransactions shows which producers have no commit or abort marker in flight. Skip that request unless the
-        // source's partitions may have new transactions, because the response lists all transactional IDs and can be
-        // large.
+        // ListTransactions shows which producers have no commit or abort marker in flight. Its response can be large,
+        // because it lists all transactional IDs. Therefore send the request only if the source cluster may have new
+        // transactions.
         guard needsConfirmation else {
             return readHighWatermarks(attempt, producersWithoutPendingMarkers: [])
         }

@@ -15,8 +15,8 @@ final class LogRangeReader {
 
     private let source: SourceCluster
     private var quiet = QuietPartitions()
-    /// The fetch sessions, keyed first by a session index that the caller chooses, and then by the ID of the source
-    /// broker.
+    /// The fetch sessions with the source brokers. Concurrent reads need separate sessions, so each read passes its own
+    /// index. The outer key is that index, and the inner key is the broker ID.
     private var sessions: [Int: [BrokerID: SourceFetchSession]] = [:]
 
     init(_ source: SourceCluster) { self.source = source }
@@ -88,10 +88,11 @@ final class LogRangeReader {
         }
     }
 
-    /// Returns the ListOffsets results in `listed`, extended with the offsets of `partitions` from the Fetch responses.
+    /// Extracts the offsets of `partitions` from the Fetch `responses`, and returns these offsets together with the
+    /// ListOffsets results in `listed`.
     ///
-    /// `partitions` are the partitions without recent writes. Fetch is a cheap way to read their offsets, because an
-    /// incremental Fetch response omits the partitions that have not changed.
+    /// `partitions` have had no recent writes. Fetch is a cheap way to read their offsets, because an incremental Fetch
+    /// response omits the partitions that have not changed.
     private func adding(
         _ spec: OffsetSpec, of partitions: [TopicPartition], from responses: [Responses],
         to listed: Offsets

@@ -12,8 +12,9 @@ internal import Ports
 /// (`--switch`). A failover cut is a set of offsets, one for each partition, at which a failover can truncate the
 /// mirrored logs without splitting a transaction.
 extension MirrorCoordinator {
-    /// The interval at which the coordinator advances the mirrored logs' start offsets while it finds no new failover
-    /// offsets. Normally, the coordinator advances the start offsets whenever it stores new failover offsets.
+    /// The interval at which the coordinator advances the start offsets of the mirrored logs during a period in which
+    /// it fails to compute new failover offsets. At other times, it advances the start offsets whenever it stores new
+    /// failover offsets.
     private static let logStartInterval = Duration.seconds(5)
 
     /// Computes and stores new failover offsets, which are the offsets at which a failover would end the mirrored logs
@@ -65,9 +66,11 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Advances the log start offsets toward the source cluster's log start offsets. The log start offsets normally
-    /// advance together with the failover offsets, at which a failover would end the logs. This method is for periods
-    /// in which some topics get no new failover offsets, for example because a disk is full.
+    /// Advances the log start offsets of the mirrored partitions toward the source cluster's log start offsets.
+    ///
+    /// Normally, the log start offsets advance whenever the coordinator stores new failover offsets (the offsets at
+    /// which a failover would end the logs). This method is needed while some topics get no new failover offsets, for
+    /// example because a disk is full.
     ///
     /// `then` receives true if the mirror's metadata has changed. The method reports no failure, because the
     /// coordinator already reports the missing failover offsets and calls this method again later.
@@ -133,9 +136,11 @@ extension MirrorCoordinator {
 
     // MARK: Switches
 
-    /// Performs the steps of a planned failover (`--switch`) that are possible now. The first step waits for the open
-    /// transactions. The second step makes the source cluster's topics read-only. The third step reads their log end
-    /// offsets, once no data batch has arrived for long enough.
+    /// Advances a planned failover (`--switch`) as far as is possible now. The steps are:
+    ///
+    /// 1. Wait until the open transactions in the source cluster have ended.
+    /// 2. Make the source cluster's topics read-only.
+    /// 3. Wait until these topics have received no new records for a minimum time, and then read their log end offsets.
     private func prepareSwitch(
         of topics: [MirroredTopic], in topology: ClusterTopology, then: @escaping () -> Void
     ) {

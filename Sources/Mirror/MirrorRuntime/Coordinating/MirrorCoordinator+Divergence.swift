@@ -13,9 +13,11 @@ internal import ServerCore
 extension MirrorCoordinator {
     private static let comparisonInterval = Duration.seconds(5)
 
-    /// Schedules the next comparison of the topics that have failed over with their former source cluster. A failed
-    /// comparison is not reported, because a former source is usually unreachable. After a failure, the topics that
-    /// were found to have diverged are still reported as diverged.
+    /// Schedules the next check for divergence. The check compares each failed-over topic with the same topic in the
+    /// former source cluster.
+    ///
+    /// If the check cannot be completed, no error is reported, because a former source cluster is usually unreachable.
+    /// The list of diverged topics from the last completed check then stays in effect.
     func watchFormerSource() {
         schedule(after: Self.comparisonInterval) { coordinator in
             coordinator.compareWithFormerSource {

@@ -22,8 +22,8 @@ extension MirrorCoordinator {
         /// The selected source topics that the mirror could not start to copy, with the causes. The mirror retries
         /// these topics when it next compares the configs and ACLs.
         var refusedTopics: [Identifier: String] = [:]
-        /// The topic config changes that the previous comparison with the source cluster has requested. If the next
-        /// comparison finds the same difference, the controller has rejected the change.
+        /// The topic config changes that the mirror requested when it last compared the configs with the source
+        /// cluster. If the same change is still needed at the next comparison, the controller has rejected that change.
         var configChanges: [Identifier: [ClusterMirrorChange.TopicConfig]] = [:]
         var refreshProblems: [String] = []
         var warnings: [String] = []
@@ -153,10 +153,12 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Reads the source cluster's configs of the topics in `known` and `new`, and finds the topics in `new` on which
-    /// the mirror lacks the READ permission. An unreadable topic must not be created in this cluster, because it could
-    /// never be copied and would keep the failover offsets of other topics from advancing. `then` also receives the
-    /// leaders' progress reports for the topics in `new` that already exist in this cluster.
+    /// Collects information about the topics to mirror, and passes three results to `then`:
+    ///
+    /// - The source cluster's configs of the topics in `known` and `new`.
+    /// - The topics in `new` on which the mirror lacks the READ permission. These topics must not be created in this
+    ///   cluster. They could never be copied, and would keep the failover offsets of other topics from advancing.
+    /// - The partition leaders' reports on the topics in `new` that already exist in this cluster.
     private func inspect(
         _ known: [Identifier], new: [Identifier], in topology: ClusterTopology,
         then:
@@ -225,9 +227,14 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Lists the source cluster's users and quotas, checks whether the mirror may describe `__consumer_offsets`, and
-    /// compares the ACLs of both clusters. `then` receives the metadata change for the ACLs, or nil if no change is
-    /// needed.
+    /// Refreshes the mirror's information about permissions in three steps:
+    ///
+    /// 1. Lists the source cluster's users and quotas.
+    /// 2. Checks whether the source cluster grants the mirror the DESCRIBE permission on `__consumer_offsets`.
+    /// 3. Compares the ACLs of both clusters.
+    ///
+    /// `then` receives the metadata change for the ACLs, or nil if no change is needed. If `isDue` is false or no topic
+    /// is being copied, this method skips the steps and passes nil.
     private func refreshPermissions(
         isDue: Bool, _ topology: ClusterTopology, _ configs: [Identifier: SourceTopicConfigs],
         _ planner: MirrorPlanner,
@@ -292,9 +299,9 @@ extension MirrorCoordinator {
     /// Submits independent metadata changes one after the other, so that a rejected change does not block the other
     /// changes. `then` receives the revision of the mirror's metadata after the last change.
     ///
-    /// If a change fails with a retriable error, this method stops and passes the error to `then`. The coordinator then
-    /// postpones the computation of new failover offsets. These offsets could otherwise split a transaction, because
-    /// the mirror may still lack a new topic to which the transaction wrote.
+    /// If a change fails with a retriable error, this method stops and passes the error to `then`. The mirror may then
+    /// still lack a new source topic, so the coordinator postpones the computation of new failover offsets. Offsets
+    /// that were computed without that topic could split a transaction that wrote to the topic.
     private func submit(
         _ changes: ArraySlice<(change: ClusterMirrorChange, newTopic: Identifier?)>,
         at revision: Int64,

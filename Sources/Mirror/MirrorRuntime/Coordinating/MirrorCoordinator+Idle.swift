@@ -8,11 +8,15 @@ internal import Mirroring
 internal import Model
 internal import Ports
 
-/// The checks that the mirror's coordinator runs while the source cluster is idle (decision 0520). These checks replace
-/// the more expensive search for new offsets at which a failover would split no transaction.
+/// The checks that the mirror's coordinator runs while the source cluster is idle (decision 0520).
+///
+/// Normally, the coordinator keeps computing new failover offsets, at which a failover can end the logs without
+/// splitting a transaction. That computation is expensive. While the source is idle, the coordinator only checks that
+/// the stored failover offsets are still up to date.
 extension MirrorCoordinator {
-    /// Advances the timestamp of the stored failover offsets if the source cluster is still idle. If the source cluster
-    /// is no longer idle, this method clears `idleSource`.
+    /// If the source cluster is still idle, records that the stored failover offsets are still up to date, by advancing
+    /// their timestamp. The failover offsets are the offsets at which a failover would end the logs. If the source
+    /// cluster is no longer idle, this method clears `idleSource`.
     ///
     /// This method sends no request to the source cluster. The source counts as idle as long as this cluster has
     /// fetched no change from the mirrored partitions or from the source's `__consumer_offsets`.
@@ -33,8 +37,9 @@ extension MirrorCoordinator {
             cut.times = cut.times.mapValues { _ in time }
             history.recordUnchanged(of: topics.filter(\.state.phase.isCopying), until: time)
             store(cut, planner) { [self] error in
-                // After an error, stop treating the source cluster as idle. The coordinator then computes the failover
-                // offsets in the normal way again, and reports the error if it persists.
+                // After an error, stop treating the source cluster as idle. The coordinator then no longer reuses the
+                // stored offsets at which a failover would end the logs, but computes them again. That computation
+                // reports the error if it persists.
                 if error != nil { idleSource = nil }
                 then()
             }
@@ -47,9 +52,9 @@ extension MirrorCoordinator {
     {
         guard let idle = idleSource, idle.topology == topology else { return then(false) }
         guard idle.hasPartitions else { return then(true) }
-        // The mirror may have gained the permission to read `__consumer_offsets` after it last stored the offsets for a
-        // failover. In that case, report a change although the source cluster is idle. The mirror then computes these
-        // offsets again, and takes the exact consumer group offsets from `__consumer_offsets`.
+        // The mirror can now read `__consumer_offsets`, but may have lacked that permission when it last stored the
+        // consumer group offsets. The stored group offsets are then not exact. In that case, report a change, so that
+        // the mirror replaces them with the exact offsets from `__consumer_offsets`.
         guard !reader.isReading else {
             return then(currentPlanner()?.mirror.hasExactOffsets == true)
         }

@@ -37,28 +37,31 @@ final class MirrorCoordinator {
     /// The state of the periodic copying of the source cluster's topic list, configs and ACLs.
     var following = Following()
     var history = CutHistory()
-    /// The time until which the requests for the source cluster's high watermarks are pipelined (see
-    /// `PipelinedReadings`). The coordinator pipelines the requests after sequential requests were too far apart to
-    /// determine a failover cut.
+    /// The time until which the coordinator pipelines its requests for the source cluster's high watermarks (see
+    /// `PipelinedReadings`). Pipelining shortens the interval between the requests. The coordinator starts pipelining
+    /// when it cannot decide whether a failover would keep a transaction.
     var overlapEndTime = Instant.zero
     var roundTrips = PipelinedReadings.RoundTrips()
-    /// The IDs of the topics that the source cluster had before the coordinator last searched for a failover cut (the
-    /// offsets at which a failover would end the logs). A source topic whose ID is not in this set was created after
-    /// the newest cut.
+    /// The IDs of the topics that the source cluster had before the coordinator last searched for failover offsets (the
+    /// offsets at which a failover would end the logs). A source topic that is not in this set is newer than the latest
+    /// failover offsets.
     var knownTopicIDs: Set<TopicID> = []
-    /// The result of the latest check for writes that the former source cluster has accepted after a failover.
+    /// The topics that have failed over to this cluster, but that are still writable in the former source cluster or
+    /// have received records there since the failover. The value comes from the latest check of that cluster.
     var formerSource = MirrorPlanner.FormerSourceTopics()
     /// The state that the source cluster had when the mirror last computed its failover offsets (the offsets at which a
     /// failover would end the logs). The value is nil if the source cluster may have changed since then.
     var idleSource: IdleSource?
     var switchProgress = SwitchProgress()
-    /// The time of the next separate update of the mirrored topics' log start offsets. Normally the value is nil,
-    /// because the coordinator updates the log start offsets whenever it finds new failover offsets. Separate updates
-    /// are needed only while the search for new failover offsets fails.
+    /// The time at which the coordinator next updates the mirrored topics' log start offsets, or nil if no update is
+    /// scheduled.
+    ///
+    /// Normally the coordinator updates the log start offsets whenever it computes the offsets at which a failover
+    /// would truncate the logs. Scheduled updates are needed only while that computation fails.
     var logStartTime: Instant?
-    /// The time of the newest failover offsets (the offsets at which a failover would end the logs). The time in the
-    /// cluster metadata can be earlier, because the coordinator does not always store a new time if the offsets are
-    /// unchanged.
+    /// The latest time up to which a failover is known to keep a complete copy of the source topics. The cluster
+    /// metadata may have an earlier time, because the coordinator does not always update the metadata while the
+    /// failover offsets stay the same.
     var confirmedCutTime = Timestamp.none
     /// The reason why the planned failover (`--switch`) cannot finish yet, or nil. The coordinator updates this value
     /// each time it stores the offsets at which a failover would end the mirrored logs.
@@ -306,9 +309,9 @@ final class MirrorCoordinator {
             sourceFailure = result.error.map { ($0.description, sourceFailure?.since ?? start) }
             guard let topology = result.value else { return finishRound(from: start, result.error) }
             guard !isClosed else { return }
-            // Make the source cluster's topics writable again after a cancelled planned failover. If the request fails,
-            // wait before retrying it. Otherwise a source that always rejects the request would keep the mirror from
-            // computing new failover offsets.
+            // Make the source cluster's topics writable again after a planned failover was cancelled. If the request
+            // fails, wait before retrying it. Without that wait, endless retries could keep the mirror from updating
+            // the offsets at which a failover would end the logs.
             if mustUnfence, loop.now >= unfencing.retryTime {
                 return unfence(planner) { [self] error in
                     unfencing = (

@@ -55,9 +55,12 @@ final class OffsetsReader {
     private let loop: any EventLoop
     private let entropy: any RandomSource
     private var targets: [TopicPartition: Target] = [:]
-    /// The time up to which this reader must read `__consumer_offsets` before the mirror computes new failover offsets,
-    /// or nil if no partition lags. This time does not advance while the mirror waits. Otherwise, a reader with a
-    /// constant lag would never reach it.
+    /// The time to which this reader must catch up: the reader must read all offset commits that `__consumer_offsets`
+    /// had at that time. Until then, the mirror does not choose new end offsets for a failover. The value is nil if no
+    /// partition lags.
+    ///
+    /// The value stays fixed while the reader catches up, because a reader with a constant lag would never reach a
+    /// moving target.
     private var requiredTime: Timestamp?
     /// The time since which each partition's fetches have failed.
     private var failingSince: [TopicPartition: Instant] = [:]
@@ -145,8 +148,9 @@ final class OffsetsReader {
 
     func problem(of partition: TopicPartition) -> String? { targets[partition]?.problem }
 
-    /// Forgets completed transactions in order to free memory. Keeps the transactions that the mirror still needs for
-    /// the unfinished computations of failover offsets in `history`.
+    /// Forgets completed transactions in order to free memory. Keeps the transactions that the mirror may still need to
+    /// compute the offsets at which a failover would truncate the logs. `history` determines which transactions are
+    /// still needed.
     func forgetTransactions(before history: CutHistory) {
         for (partition, target) in targets {
             let offset = history.firstNeededOffset(of: partition) ?? target.copy.position

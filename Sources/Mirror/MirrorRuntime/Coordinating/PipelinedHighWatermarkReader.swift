@@ -26,8 +26,9 @@ final class PipelinedHighWatermarkReader {
 
     private var loop: any EventLoop { coordinator.loop }
 
-    /// Sends all requests, and passes the responses to `then`. `then` also receives the first failure to read a
-    /// partition.
+    /// Sends the requests for the source cluster's high watermarks and transaction states, and passes the collected
+    /// responses to `then`. If the high watermark of a partition could not be read, `then` also receives the first such
+    /// error.
     func run(then: @escaping (PipelinedReadings, BackupError?) -> Void) {
         completion = then
         send(readingAt: 0)

@@ -36,8 +36,8 @@ final class ReplicaCopy: CopyTarget {
     /// The offset up to which the local log matches the source cluster's log, or nil while that offset is unknown. The
     /// value is set only in the phase `logAlignment`, in which the mirror compares the two logs.
     private var sharedEnd: Offset?
-    /// The log end offset before the latest append. The next fetch from the source cluster waits until the high
-    /// watermark has reached this offset, so that this cluster's followers do not fall behind.
+    /// The log end offset before the latest append. The mirror does not fetch from the source cluster again until the
+    /// local high watermark has reached this offset. This wait keeps the followers in this cluster from falling behind.
     private var previousEnd = Offset.zero
     /// True after an append to the local log or a read from it has failed. This object must then be replaced, because
     /// its fetch offset may no longer match the log end offset.
@@ -74,9 +74,9 @@ final class ReplicaCopy: CopyTarget {
             }
             end.maxProducerID = partition.highestAssignedProducerID
         }
-        // An offset gap from compaction can hide a tombstone that the mirror never copied, so the mirror checks each
-        // gap. The gaps below `mirror.cut.endOffset` have already passed that check. Resume the check if the log has a
-        // later gap.
+        // Compaction in the source cluster may have removed a tombstone before the mirror copied it. The mirror
+        // therefore checks each offset gap for missed tombstones. All gaps below `mirror.cut.endOffset` have passed
+        // this check. If the log has a gap after that offset, resume the check.
         end.hasUncheckedGaps =
             !isAligning && partition.settings.cleaning != nil
             && partition.log.copiedGapEnd.rawValue > mirror.cut.endOffset
@@ -140,9 +140,9 @@ final class ReplicaCopy: CopyTarget {
     }
 
     func append(_ append: PartitionCopy.Append) {
-        // Fetches alternate between copying records and checking for missed tombstones (`TombstoneCheck`). If the
-        // fetched batches have offset gaps from compaction, keep copying instead, because each new gap can restart the
-        // check from the beginning.
+        // The next fetch normally checks for missed tombstones (`TombstoneCheck`) instead of copying records. Postpone
+        // that check while the fetched batches have offset gaps from compaction, because each new gap can force the
+        // check to start over.
         isCheckNext = !append.hasGaps
         // The check for missed tombstones cannot compare records below the local log start offset, so advance the check
         // to that offset. Then end the check if no records remain to compare.
@@ -172,8 +172,8 @@ final class ReplicaCopy: CopyTarget {
     /// True if the failback must copy the whole log, because this cluster has deleted old records that the source
     /// cluster still has.
     ///
-    /// Expired records need not be copied, so they do not count. The deleted records count as expired if the oldest
-    /// batch in the local log is older than the retention time.
+    /// The value is false if the oldest batch in the local log is older than the retention time. The deleted records
+    /// are then assumed to have expired, so they need not be copied.
     private var lacksSharedRecords: Bool {
         let log = partition.log
         guard copy.sourceStart < min(log.earliestOffset, start) else { return false }
@@ -226,9 +226,9 @@ final class ReplicaCopy: CopyTarget {
 
     func check(_ response: PartitionCopy.Response) {
         isCheckNext = false
-        // `copy.check` compares the local log with the source's log to detect missed tombstones. Ignore the response if
-        // the check's position is below the local log start offset. The next call of `append` moves the position to the
-        // log start offset.
+        // `copy.check` detects missed tombstones by comparing the local log with the source's batches in `response`.
+        // Skip the comparison if the next offset to compare is below the local log start offset. The next call of
+        // `append` makes the comparison continue at the log start offset.
         guard isCurrent, copy.check?.position ?? .none >= partition.log.logStartOffset else {
             return
         }
@@ -311,8 +311,9 @@ final class ReplicaCopy: CopyTarget {
 
     private func completeAlignment(_ report: inout ClusterMirrorReport.Partition) {
         guard let sharedEnd, let mirror = partition.mirror else { return }
-        // Fail if the two clusters share fewer records than the `--start` command expected. That command compares only
-        // the log end offsets, so it cannot detect records that one cluster has rewritten.
+        // Fail if the local log diverges from the source cluster's log at a lower offset than the `--start` command
+        // expected. The command compares only the log end offsets, so it cannot detect that the two logs have different
+        // records at the same offsets.
         let expectedEnd = min(partition.log.logEndOffset, Offset(mirror.cut.sharedEndOffset))
         guard start >= expectedEnd || mirror.topic.isConfirmed else {
             report.problem =
@@ -323,11 +324,11 @@ final class ReplicaCopy: CopyTarget {
             return report.isFailed = true
         }
         // Fail if the local log has records that the source cluster lacks, unless the operator has agreed to remove
-        // them. The `--start` command also looks for such records, but can miss them in two cases:
+        // them. The `--start` command has already looked for such records, but it can miss them in two cases:
         //
         // - The local topic was still writable when the command compared the log end offsets.
-        // - The topic had left this cluster in a planned failover. The command then assumes that only transaction
-        //   markers were appended to the local log afterwards.
+        // - A planned failover had moved the topic from this cluster to the other cluster. The command then assumes
+        //   that the local log has received only transaction markers since that failover.
         let ownStart = max(Offset(mirror.cut.ownRecordsOffset), partition.log.logStartOffset)
         guard mirror.topic.isConfirmed || partition.hasOnlyMarkers(from: ownStart) else {
             report.problem =

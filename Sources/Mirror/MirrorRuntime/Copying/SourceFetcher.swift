@@ -28,9 +28,12 @@ protocol CopyTarget: AnyObject {
     func isReady(forSourceEpoch leaderEpoch: LeaderEpoch) -> Bool
     /// Appends newly fetched batches to the end of the local log. Called after each successful Fetch response.
     func append(_ append: PartitionCopy.Append)
-    /// Compares the local log with the source records that a fetch at `checkOffset` has reread. A key that only the
-    /// local log still has can show that the mirror has missed that key's tombstone. `response` is empty if the fetch
-    /// has failed.
+    /// Checks whether the mirror has missed a tombstone, by comparing the local log with the source cluster's records.
+    /// If a key exists in the local log but no longer in the source, the mirror may have missed the tombstone of that
+    /// key.
+    ///
+    /// - Parameter response: The source records that were fetched again at `checkOffset`. Empty if the fetch has
+    ///   failed.
     func check(_ response: PartitionCopy.Response)
     /// Called if the source cluster's log has diverged from the copy: `epoch` ends at `end` in the source, which is
     /// before the end of the copy (KIP-320).

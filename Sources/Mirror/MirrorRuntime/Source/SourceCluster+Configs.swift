@@ -25,12 +25,12 @@ extension SourceCluster {
         }
     }
 
-    /// Reads the configs of source topics. If the source cluster itself mirrors or has mirrored a topic, the result
-    /// also has that topic's mirror state.
+    /// Reads the configs of source topics. If the source cluster itself mirrors or has mirrored a topic, the result can
+    /// also include that topic's mirror state.
     ///
     /// - Parameters:
     ///   - keys: The configs to read, or nil for all configs.
-    ///   - includesState: True to read the mirror states although `keys` is not nil.
+    ///   - includesState: True to read the mirror states too. If `keys` is nil, the mirror states are always read.
     func configs(
         of topics: [Identifier], keys: [String]? = nil, includesState: Bool = false,
         from broker: RequestDestination = .any,
@@ -77,10 +77,11 @@ extension SourceCluster {
         return configs
     }
 
-    /// Returns the metadata, the configs and the high watermarks of each source topic in `configs`, sorted by name. If
-    /// a partition cannot be read, its high watermark is 0, and `then` also receives the failure.
+    /// Passes a description of each source topic in `configs` to `then`, sorted by topic name. A description has the
+    /// topic's metadata and configs.
     ///
-    /// - Parameter compared: The topics whose high watermarks are read.
+    /// - Parameter compared: The topics whose descriptions also include the high watermarks. If a partition's high
+    ///   watermark cannot be read, the description has 0 for that partition, and `then` also receives the failure.
     func candidates(
         _ configs: [Identifier: SourceTopicConfigs], comparing compared: Set<Identifier>,
         in topology: ClusterTopology,

@@ -62,8 +62,8 @@ public struct Explanation: Sendable {
             return "\(subject) shows no problem, but some evidence is missing."
         }
         let first = findings.first { $0.severity > .note && Self.state(of: $0) == state }
-        // A lack of progress can be a mere symptom of errors in the cluster. If `first` reports such a symptom, the
-        // summary names the first finding with the severity `error` as the cause instead.
+        // The finding `first` may report a lack of progress that is only a symptom of an error in the cluster. In that
+        // case, name the error as the cause: use the first finding whose severity is `error`.
         let cause =
             first?.isAttributedToCluster == true ? findings.first { $0.severity == .error } : first
         return "\(subject) is \(state.rawValue)." + (cause.map { " " + $0.problem } ?? "")
@@ -86,8 +86,8 @@ public struct Explanation: Sendable {
         if finding.reportsMissingHealthData { return .unverified }
         if finding.isOf(.stalledFollower) { return .lagging }
         guard let check = ProgressCheck(rawValue: finding.check) else {
-            // A finding of severity `error` that names no partition concerns a broker or the quorum. For such a
-            // finding, the state is `degraded` rather than `unavailable`.
+            // An error that names no partition concerns a broker or the quorum. Such an error maps to `degraded`. Only
+            // an error that names partitions maps to `unavailable`.
             return finding.severity == .error && !finding.partitions.isEmpty
                 ? .unavailable : .degraded
         }

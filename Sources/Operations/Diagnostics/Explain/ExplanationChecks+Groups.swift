@@ -6,7 +6,8 @@ extension ExplanationChecks {
     /// How long a rebalance counts as recent (`age`), and how many recent rebalances cause a warning (`limit`).
     private static let recentRebalances = (age: Duration.minutes(10), limit: 5)
 
-    /// The checks whose remedies assume that the application is at fault.
+    /// The checks that blame a problem on the consumer application. Their findings advise changing or restarting the
+    /// application.
     private static let applicationChecks: [ProgressCheck] = [
         .rebalancing, .frequentRebalances, .noMembers, .groupLag, .slowMember,
     ]

@@ -19,8 +19,8 @@ enum ExplanationChecks {
             + openTransactionFindings(evidence)
     }
 
-    /// Returns the cluster's health findings that can affect the examined partitions, or the writes of the group
-    /// coordinator to `__consumer_offsets`.
+    /// Returns the cluster's health findings that can affect the partitions in `evidence`. If `evidence` includes a
+    /// group, the result also has the findings that can affect the group coordinator's writes to `__consumer_offsets`.
     static func clusterFindings(_ evidence: ExplanationEvidence) -> [HealthFinding] {
         let observed = evidence.snapshot.healthData
         var examined = Set(evidence.partitions.map(\.id))

@@ -15,8 +15,8 @@ extension ClientError {
         }
     }
 
-    /// True if the request has failed for a reason other than a timeout. This includes a request that finally timed out
-    /// after an attempt had failed for another reason.
+    /// True if the request has failed for a reason other than a timeout. The value is also true if an attempt failed
+    /// for such a reason, and the request then timed out while it was being retried.
     package var hasCauseOtherThanTimeout: Bool {
         guard case .timedOut(_, _, let cause?) = self else { return !isTimeout }
         return FailureEvidence(cause) != .timeout
@@ -49,11 +49,11 @@ extension ClusterDescription {
         healthReport?.isMetadataStale == true && healthReport?.metadataAge != nil
     }
 
-    /// Returns true if the server that sent this description is known to have no active controller.
+    /// Returns true if the server that sent this `ClusterDescription` is known to have no active controller.
     ///
-    /// A broker holds DescribeQuorum until a controller responds, so a lost quorum causes a timeout. A slow network
-    /// causes the same timeout. The timeout therefore counts only if the broker also reports that it has lost contact
-    /// with the controller.
+    /// A broker does not answer DescribeQuorum until a controller responds, so the request times out if the quorum is
+    /// lost. However, a slow network also causes a timeout. A timeout therefore shows a missing controller only if the
+    /// broker also reports that it has lost contact with the controller.
     ///
     /// - Parameter error: The error of the DescribeQuorum request to the same server.
     func lacksController(quorumError error: ClientError) -> Bool {

@@ -28,11 +28,12 @@ package struct ClusterInspector: Sendable {
     /// Collects the state of the whole cluster.
     ///
     /// - Parameters:
-    ///   - probe: A probe that watches no topics.
-    ///   - deadline: The time at which this method returns. The health model reports the parts of the cluster that have
-    ///     not responded by then as unverified.
-    ///   - readsTimestamps: True to also read the largest timestamp of each partition. The timestamps can cause only
-    ///     findings of severity `note`.
+    ///   - probe: The `ClusterProbe` that makes the first requests to the cluster. It must not be set up to watch any
+    ///     topics.
+    ///   - deadline: The latest time at which this method returns. If a part of the cluster has not responded by then,
+    ///     the health checks report that part as unverified.
+    ///   - readsTimestamps: True to also read the largest record timestamp of each partition. The health checks use
+    ///     these timestamps only for findings of severity `note`, and never for warnings or errors.
     package func inspect(
         using probe: ClusterProbe, until deadline: Instant, readsTimestamps: Bool = false
     ) async -> ClusterProbe.Outcome {

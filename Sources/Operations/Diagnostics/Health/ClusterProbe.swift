@@ -71,11 +71,13 @@ package actor ClusterProbe {
         self.topics = topics
     }
 
-    /// Probes the cluster, and repeats the probe while connection errors or timeouts suggest a failure. The repetition
-    /// shows whether the failure persists. Returns the outcome of the last complete probe.
+    /// Probes the cluster, and returns the outcome of the last complete probe. If connection errors or timeouts suggest
+    /// a failure, the method repeats the probe to find out whether the failure persists.
     ///
-    /// The method stops repeating after `confirmationTime`. If a request has timed out, the time limit is two thirds of
-    /// `operationTimeout` instead.
+    /// The repetitions have a time limit, which depends on the latest probe:
+    ///
+    /// - If no request has timed out, the limit is `confirmationTime`.
+    /// - If a request has timed out, the limit is two thirds of `operationTimeout`.
     package func probeUntilConfirmed() async -> Outcome {
         let start = SystemClock.monotonic()
         var outcome = await run(awaitsAllServers: true)

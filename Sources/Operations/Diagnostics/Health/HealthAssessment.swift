@@ -1,8 +1,8 @@
 internal import ClientRuntime
 package import Health
 
-/// The problems that one health probe of the cluster has found, and that can keep a tool's command from completing. The
-/// problems are divided into suspected failures and failures that the controller has confirmed.
+/// The cluster problems that can keep a tool's command from completing, as found by one health probe. The assessment
+/// separates suspected failures from failures that the controller has confirmed.
 package struct HealthAssessment: Sendable {
     /// Failures that the probe inferred from connection errors and timeouts. A normal failover briefly causes the same
     /// errors, so a tool reports these failures only if they persist.

@@ -15,8 +15,7 @@ struct ProbeTimeouts: Hashable, Sendable {
 
     /// The timeout of DescribeQuorum, which the probe sends on an open connection.
     var quorum: Duration { response * 3 / 5 }
-    /// The timeout of the second DescribeQuorum request, if `ClusterProbe` retries that request while it queries the
-    /// cluster.
+    /// The timeout that `ClusterProbe` uses when it retries a DescribeQuorum request.
     var quorumRetry: Duration { response * 2 / 5 }
 
     /// Raises the response timeout to twice `elapsed` if the timeout is lower, but never above `responseMax`. `elapsed`

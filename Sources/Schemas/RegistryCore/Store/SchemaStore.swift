@@ -40,9 +40,9 @@ public struct SchemaStore: Sendable {
         let content: SchemaContent
     }
 
-    /// The highest value to which a single record can raise the schema ID counter of a schema context. This limit
-    /// leaves 134 million IDs for new schemas, even after a forged record or an import with a very high ID
-    /// (docs/design/schema-registry.md).
+    /// The highest value to which a single record can raise the counter from which new schema IDs are assigned. Each
+    /// schema context has such a counter. A forged record or an import can contain a very high ID, and this limit then
+    /// still leaves 134 million IDs for new schemas (docs/design/schema-registry.md).
     static let counterJumpMax = Int32.max - (1 << 27)
 
     /// The number of applied records, excluding writer claims. Equal revisions imply that the schemas are unchanged.

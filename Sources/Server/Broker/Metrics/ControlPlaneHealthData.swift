@@ -8,9 +8,10 @@ internal import Ports
 internal import Raft
 internal import ServerCore
 
-/// The metadata image and the quorum's state, as inputs for the health checks. These values can be read only on the
-/// event loop that handles metadata. That loop only copies the image, and another event loop examines the image's
-/// partitions.
+/// The metadata image and the quorum's state, as inputs for the health checks.
+///
+/// A node's image and quorum state can be read only on the event loop that handles metadata. That loop copies them into
+/// this struct. Another event loop then uses the copy to examine the partitions.
 struct ControlPlaneHealthData: Sendable {
     let image: MetadataImage
     let quorum: QuorumState
@@ -21,7 +22,8 @@ struct ControlPlaneHealthData: Sendable {
         let (raft, loop) = (controlPlane.quorum.raft, controlPlane.loop)
         image = controlPlane.publisher.image
         // A broker's metadata counts as current if the controller was still answering the broker's heartbeats one
-        // second ago. The tolerance of one second covers the short pause of the responses during a controller failover.
+        // second ago. The check looks back one second because heartbeat responses pause briefly during a controller
+        // failover.
         hasCurrentMetadata =
             raft.isLeader || node.isOpen && node.lease.isRenewing(at: loop.now - .seconds(1))
         let reachesNoLeader =

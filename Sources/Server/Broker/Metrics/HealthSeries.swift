@@ -82,8 +82,8 @@ final class HealthSeries {
         let own = NodeHealthData(of: node, storage, observed, on: loop)
         var cluster = ClusterHealthData(
             of: node, own, view, includesMetadata: view?.hasCurrentMetadata == true, at: loop.now)
-        // Do not report the unresponsive event loop while the node is stalled, because the stall is reported separately
-        // and with its cause.
+        // Report a failure if an event loop has not returned its health data. Skip this report if the node has already
+        // detected a stalled disk or a blocked event loop, because that problem is reported separately.
         if view == nil || observed.count < shards.count, own.stall == nil {
             cluster.topicsFailure = "an event loop did not respond"
         }

@@ -62,8 +62,8 @@ extension MetadataStore {
     /// apply if the controller may have lost metadata records or its stored vote (docs/design/quorum.md and decision
     /// 0146). Call this method before the Raft state machine is created.
     ///
-    /// A node with an empty metadata log may simply be new. If the node also has partition logs, however, it has lost
-    /// its metadata. Partition logs that were restored from a backup are an exception.
+    /// An empty metadata log means that the node either is new or has lost its metadata. If the node has partition
+    /// logs, it has lost its metadata, unless these logs were restored from a backup.
     ///
     /// - Parameter partitionDirectories: The log directories that hold the node's partitions.
     /// - Returns: True if the metadata log is shorter than it was in an earlier run of the node.
@@ -114,9 +114,9 @@ extension MetadataStore {
     /// Returns true if the metadata log has been rolled back, for example because its directory was restored from an
     /// old disk snapshot.
     ///
-    /// A controller stores an offset of the metadata log in the high watermark checkpoint of each log directory. The
-    /// log has been rolled back if it ends below the highest of these offsets. Otherwise, this method sets
-    /// `checkpointedEnd` to that offset.
+    /// A controller stores an offset of the metadata log in the high watermark checkpoint of each log directory. If the
+    /// metadata log ends below the highest stored offset, the log has been rolled back. If there was no rollback, this
+    /// method saves the highest stored offset in `checkpointedEnd`.
     private func detectRollback(_ partitionDirectories: [String])
         throws(MetadataStoreError) -> Bool
     {

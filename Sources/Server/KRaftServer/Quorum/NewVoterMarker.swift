@@ -2,8 +2,11 @@ internal import LogStorage
 internal import Ports
 
 /// The marker file `martlet_new_voter`, which records that a controller started with an empty metadata log and has not
-/// caught up with a leader yet. The file keeps the election rules for new voters in force when a controller restarts
-/// with only a part of the log (decision 0146).
+/// caught up with a leader yet.
+///
+/// Such a controller may have lost its disk, so it takes part in an election only after all other voters have reported
+/// their log positions (decision 0146). The file ensures that this rule still applies if the controller restarts after
+/// it has fetched only a part of the log.
 struct NewVoterMarker: Sendable {
     private let directory: String
     private let fileSystem: any FileSystem

@@ -22,12 +22,12 @@ public protocol QuorumListener: AnyObject {
     func committed(_ batches: [CommittedBatch])
     /// Reports a new leader, a new term, or the absence of a leader.
     func leadershipChanged(_ leadership: LeaderAndTerm, address: QuorumAddress?)
-    /// Reports that this node is the leader and that all records of earlier terms have been delivered. The listener may
-    /// now append records.
+    /// Reports that this node is the quorum leader, and that the listener has received all records of earlier Raft
+    /// terms (leader epochs). The listener may now append records.
     ///
     /// - Parameters:
-    ///   - predecessor: How the previous leadership ended, if known.
-    ///   - wipedVoters: The voters that were found during the election to have lost their disks.
+    ///   - predecessor: How the previous leader lost its leadership, if known.
+    ///   - wipedVoters: The voters that have lost their disks, as detected during the election.
     func leadershipActive(
         in term: Term, after predecessor: PreviousLeaderExit?, wipedVoters: [BrokerID])
 }

@@ -13,8 +13,8 @@ extension RaftDriver {
         }
     }
 
-    /// True if the driver is not waiting for another thread or for a pending truncation, either of which could change
-    /// the files of the metadata log.
+    /// True if no pending operation can change the files of the metadata log. The value is false while the driver waits
+    /// for work on another thread, or for a truncation to complete.
     private var areLogFilesSettled: Bool { !isSuspended && !isSettingAside }
 
     private func checkLogFile() {

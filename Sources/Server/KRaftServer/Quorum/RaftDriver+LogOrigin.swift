@@ -6,11 +6,15 @@ internal import Raft
 internal import Records
 internal import ServerCore
 
-/// The detection of a quorum that was formed again with the same cluster ID (docs/design/quorum.md).
+/// The check that detects when a new quorum has been created with the cluster ID of an earlier quorum
+/// (docs/design/quorum.md).
 ///
-/// Raft compares logs by offset and epoch, and a quorum whose voters were all formatted again reuses both. A log's
-/// *origin* is the checksum of its first batch, which includes the time of the first election. A replica sends its
-/// committed origin with each Fetch, and a leader with a different origin rejects the request.
+/// If all voters are reformatted, the new quorum reuses the offsets and epochs of the earlier quorum. Raft compares
+/// only offsets and epochs, so it cannot tell the two logs apart.
+///
+/// Each log is therefore identified by its *origin*: the checksum of its first batch. That batch contains the time of
+/// the first election. Once the batch is committed, a replica sends the origin with each Fetch request. A leader with a
+/// different origin rejects the request.
 extension RaftDriver {
     /// The number of bytes at the start of the log in which the driver searches for a batch of metadata records.
     private static let originSearchBytes = 16 << 10

@@ -7,12 +7,11 @@ internal import Records
 internal import ServerCore
 internal import Telemetry
 
-/// Moves the records that this node truncates from its metadata log to the set-aside store, which keeps removed records
-/// on disk instead of deleting them (docs/design/replication.md).
+/// Saves the records that this node truncates from its metadata log, instead of deleting them. The records are moved to
+/// a separate place on disk, the set-aside store (docs/design/replication.md).
 ///
-/// Raft never truncates below the high watermark, but a node's high watermark is unknown after a restart, so the node
-/// may then truncate committed records. If the other voters have gone back to an earlier state, the truncated records
-/// may be the only copy of committed metadata.
+/// Raft never truncates below the high watermark. After a restart, however, a node does not know its high watermark, so
+/// it may truncate committed records. If the other voters have lost these records, this node may have the only copy.
 extension RaftDriver {
     private static let setAsideRetryBackoff = Duration.seconds(1)
     /// The longest time for which a leader appends records without committing them. A leader that a majority does not

@@ -27,7 +27,8 @@ extension RaftDriver {
         let all: [SnapshotRetention.Snapshot]
     }
 
-    /// Writes a snapshot of the state up to `position`, which must be the end of a batch delivered to the listener.
+    /// Writes a snapshot of the cluster metadata up to `position`. That position must be the end of a batch that this
+    /// driver has already passed to the metadata loop for replay.
     ///
     /// - Parameter records: Returns the snapshot's records. Called on the snapshot thread.
     func writeSnapshot(

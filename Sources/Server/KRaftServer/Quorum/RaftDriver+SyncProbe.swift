@@ -28,7 +28,8 @@ extension RaftDriver {
         storeElectionState(raft.electionState) { driver, failure, duration in
             // Halve the duration, because it covers two consecutive syncs: the file and its directory.
             if failure == nil { driver.raft.logSyncTook(duration / 2) }
-            // A full disk is not fatal, because the existing `quorum-state` file already has the same contents.
+            // A full disk is not fatal here. This write only measures the sync time, and does not change the contents
+            // of the `quorum-state` file.
             if let failure, !failure.isNoSpace { return driver.fail("\(failure)") }
             driver.scheduleSyncProbe()
         }

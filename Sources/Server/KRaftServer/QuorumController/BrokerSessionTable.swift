@@ -17,15 +17,14 @@ private import Synchronization
 /// - While a queued heartbeat requests a state change, the table serves no further heartbeats of that broker. The
 ///   requested change may fence the broker.
 package final class BrokerSessionTable: Sendable {
-    /// The latest heartbeat response that the controller has sent to an unfenced broker. While the controller is busy,
-    /// the event loop that runs Raft may serve the broker's heartbeats with this response.
+    /// The latest heartbeat response that the controller has sent to an unfenced broker. If the controller is too busy
+    /// to answer a later heartbeat of that broker, the event loop that runs Raft may send this response again.
     package struct Grant: Equatable, Sendable {
         package let term: Term
         package let reply: BrokerHeartbeatReply
-        /// The last committed offset of the metadata log at the time of the response.
+        /// The last committed offset of the metadata log at the time when the controller sent `reply`.
         package let committedOffset: Offset
-        /// The offline log directories that the broker listed in its heartbeat request. `reply` is the response to that
-        /// request.
+        /// The offline log directories that the broker listed in the heartbeat request that `reply` answers.
         let offlineDirectories: [DirectoryID]
     }
 
@@ -33,13 +32,13 @@ package final class BrokerSessionTable: Sendable {
     package struct QueuedHeartbeat: Sendable {
         package let request: BrokerHeartbeat
         package let arrival: Instant
-        /// True if the heartbeat requests a state change, such as fencing or a shutdown, so that only the controller
-        /// can respond to it.
+        /// True if the heartbeat requests a change of the broker's state, such as fencing or a shutdown. Such a
+        /// heartbeat must wait for the controller to handle it.
         fileprivate let requestsChange: Bool
 
-        /// The time of the oldest acceptable confirmation from the voters that this controller still leads the quorum.
-        /// If the latest confirmation is older, the heartbeat response must not renew the broker's lease (decision
-        /// 0010).
+        /// The earliest time at which a leadership confirmation is recent enough for this heartbeat. The voters must
+        /// have confirmed at this time or later that this controller still leads the quorum. Otherwise, the heartbeat
+        /// response must not renew the broker's lease (decision 0010).
         package var confirmationMin: Instant { arrival - ControllerSettings.confirmationAgeMax }
     }
 
@@ -52,16 +51,21 @@ package final class BrokerSessionTable: Sendable {
 
     private struct Session: Equatable {
         /// The controller's latest heartbeat response to this broker. While the controller is busy, the Raft event loop
-        /// may serve the broker's heartbeats with this response. The value is nil until the controller has responded
-        /// that the broker is unfenced, and after the controller has decided to fence or replace the broker.
+        /// may answer the broker's heartbeats by repeating this response.
+        ///
+        /// The value is first set when the controller responds that the broker is unfenced. The value is reset to nil
+        /// when the controller decides to fence or replace the broker.
         var grant: Grant?
         var queuedCount = 0
         /// The number of this broker's queued heartbeats that request a state change, such as fencing or a shutdown.
         var changeCount = 0
     }
 
-    /// The brokers' sessions. A broker has an entry while one of its heartbeats is queued, or while the quorum loop may
-    /// serve its heartbeats by resending the controller's last response.
+    /// The brokers' sessions. A broker has an entry in two cases:
+    ///
+    /// - One of the broker's heartbeats is waiting for the controller.
+    /// - The event loop that runs Raft is allowed to respond to the broker's heartbeats, by repeating the controller's
+    ///   last response.
     private let sessions = Mutex<[Key: Session]>([:])
 
     /// Records that a heartbeat has arrived and is queued for the controller. The caller must then pass the result to
@@ -85,8 +89,11 @@ package final class BrokerSessionTable: Sendable {
         }
     }
 
-    /// Returns the controller's previous response to the broker, if that response may be reused for `heartbeat`.
-    /// Returns nil if `heartbeat` must wait until the controller handles it.
+    /// Returns the controller's previous heartbeat response to the broker, so that the caller can respond to
+    /// `heartbeat` without waiting for the controller.
+    ///
+    /// Returns nil if the controller must handle `heartbeat` itself. That is the case if no response is stored, or if
+    /// this heartbeat or another queued heartbeat of the broker requests a change.
     package func grant(for heartbeat: QueuedHeartbeat) -> Grant? {
         update(Key(heartbeat.request)) { session in
             heartbeat.requestsChange || session.changeCount > 0 ? nil : session.grant
@@ -100,8 +107,10 @@ package final class BrokerSessionTable: Sendable {
         update(Key(request)) { $0.grant = grant }
     }
 
-    /// Removes the sessions of the brokers that match `isEnding`, so that the quorum loop no longer responds to their
-    /// heartbeats. Returns false and removes no session if any of these brokers has a queued heartbeat.
+    /// Removes the sessions of the brokers that match `isEnding`. The event loop that runs Raft then stops responding
+    /// to these brokers' heartbeats on the controller's behalf.
+    ///
+    /// Returns false and removes no session if a heartbeat of any of these brokers is still waiting for the controller.
     func close(where isEnding: (BrokerID, BrokerEpoch) -> Bool) -> Bool {
         sessions.withLock { sessions in
             let ending = sessions.filter { isEnding($0.key.broker, $0.key.epoch) }
@@ -111,7 +120,7 @@ package final class BrokerSessionTable: Sendable {
         }
     }
 
-    /// Closes all sessions at the end of a term.
+    /// Closes the sessions of all brokers. Called when this controller stops being the active controller.
     func closeAll() {
         sessions.withLock { sessions in
             sessions = sessions.filter { $0.value.queuedCount > 0 }

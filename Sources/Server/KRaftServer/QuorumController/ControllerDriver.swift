@@ -127,8 +127,8 @@ extension ControllerDriver {
         case .steppedDown(let instant): controller.previousControllerResigned(at: instant)
         case .lost(let leader) where !leader.hasExited:
             // The previous controller may still be running. It can renew broker leases for up to `confirmationAgeMax`
-            // after the voters last confirmed it as the leader. Therefore assume that the previous controller resigns
-            // only when `confirmationAgeMax` has passed (docs/design/replication.md).
+            // after the voters last confirmed it as the leader. Therefore treat the previous controller as active until
+            // `confirmationAgeMax` from now (docs/design/replication.md).
             controller.previousControllerResigned(
                 at: loop.now + ControllerSettings.confirmationAgeMax)
         case .lost(let leader):

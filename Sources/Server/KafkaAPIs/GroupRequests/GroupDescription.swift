@@ -21,8 +21,9 @@ protocol GroupDescription: Sendable {
     var topicNames: [Identifier] { get }
     /// The topics to which the members subscribe by name.
     var subscribedTopics: Set<Identifier> { get }
-    /// Removes `topics` from the members' subscriptions in the description. As in Kafka, the request does not fail if
-    /// the client may not describe a topic that appears only in a subscription.
+    /// Removes `topics` from the members' subscriptions in the description. The broker uses this method to hide
+    /// subscribed topics that the client is not authorized to describe. As in Kafka, such a topic does not make the
+    /// request fail if the topic appears only in a subscription.
     mutating func removeSubscriptions(to topics: Set<Identifier>)
 }
 

@@ -52,8 +52,8 @@ extension Shard {
         let (node, loop, storage) = (context.node, context.loop, replicaManager.storage)
         let deadline = loop.now + Self.scanWaitMax
         func respondAfterScans() {
-            // Wait for a pending scan of the set-aside store, which keeps records that were removed from the logs. The
-            // scan may show that this broker has lost records.
+            // The broker keeps records that it has removed from its logs in a separate store. If a scan of that store
+            // is pending, wait for the scan, because it may show that this broker has lost records.
             if node.configuration.isBroker, node.state == .running,
                 node.setAside.pendingScanCount > 0, loop.now < deadline
             {

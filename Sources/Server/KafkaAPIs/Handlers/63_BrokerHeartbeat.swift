@@ -25,8 +25,8 @@ enum BrokerHeartbeatHandler {
     /// heartbeat without the controller, using the session state in the `BrokerSessionTable`.
     private static let controllerWaitMax = Duration.milliseconds(100)
 
-    /// The pending response to one heartbeat. Both the controller and the quorum loop can produce a response, and only
-    /// the first response is sent.
+    /// The pending response to one heartbeat. The controller produces a response. If the controller is slow, the event
+    /// loop that runs Raft may produce a response too. Only the response that is ready first is sent.
     private final class PendingResponse: Sendable {
         private let context: RequestContext
         private let hasResponded = Atomic(false)

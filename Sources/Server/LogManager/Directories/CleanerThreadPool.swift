@@ -18,8 +18,8 @@ internal import Synchronization
 /// at a time.
 package final class CleanerThreadPool: Sendable {
     private struct State {
-        /// The threads that have been started. Each entry also counts the steps of compactions, scrubs and repairs that
-        /// are queued or running on its thread.
+        /// The threads that have been started. Compactions, scrubs and repairs run on these threads in small steps, and
+        /// `stepCount` is the number of steps that are queued or running on a thread.
         var threads: [(flusher: any Flusher, stepCount: Int)] = []
         /// The thread and the step count of each log that has queued or running steps. The key is the topic name and
         /// the partition, and not the topic ID, because a recreated topic uses the same file paths as the deleted
@@ -48,10 +48,11 @@ package final class CleanerThreadPool: Sendable {
         self.makeThread = makeThread
     }
 
-    /// Runs one blocking step of a compaction, a scrub or a repair of the log `name` on a thread of the pool.
+    /// Runs one blocking step of background work for the log `name` on a thread of the pool. The work is a compaction,
+    /// a check for corruption (scrub) or a repair.
     ///
-    /// - Parameter threadCount: The current value of `log.cleaner.threads`. The value 0 disables compaction, but not
-    ///   scrubbing and repair, so the pool still uses one thread.
+    /// - Parameter threadCount: The current value of `log.cleaner.threads`. The value 0 disables only compaction, so
+    ///   the pool still uses one thread for the other work.
     package func perform(
         for name: TopicPartition, threadCount: Int, _ step: @escaping @Sendable () -> Void
     ) {

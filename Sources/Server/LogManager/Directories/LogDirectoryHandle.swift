@@ -150,7 +150,8 @@ package final class LogDirectoryHandle: Sendable {
         return isNew
     }
 
-    /// Returns true if the disk has the space that the directory needs to restore its reserve and to accept appends.
+    /// Returns true if the disk has enough free space to accept appends, after the directory has allocated its
+    /// emergency space (`reserve`) again.
     package func hasSpaceForAppends(_ usage: FileSystemUsage) -> Bool {
         usage.hasSpace(
             for: Self.freeBytesMin + (reserve?.missingBytes ?? 0),

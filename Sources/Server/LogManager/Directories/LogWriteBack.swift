@@ -21,8 +21,8 @@ package final class LogWriteBack {
         let log: PartitionLog
         var retainsJournal = false
         var isUrgent = false
-        /// The callbacks of the checkpoint requests that wait for this flush. The flush counts as a checkpoint if the
-        /// list is not empty.
+        /// The callbacks of the callers that have requested a checkpoint of the log, and that wait for this flush to
+        /// finish. The list is empty if no checkpoint was requested.
         var checkpointWaiters: [() -> Void] = []
 
         init(_ id: WriteBackScheduler.EntryID, _ replica: any FlushableReplica) {
@@ -50,8 +50,8 @@ package final class LogWriteBack {
     /// For each log, the flush job that is queued but has not started yet. The job will also flush the batches that are
     /// appended before it starts, so these batches need no job of their own.
     private var waitingJobs: [ObjectIdentifier: Job] = [:]
-    /// For each log, the flush job that is currently running for a checkpoint request. At most one such job runs for a
-    /// log at a time.
+    /// For each log, the running flush that is part of a checkpoint. A checkpoint lets log recovery skip the validation
+    /// of the log's records after a crash. At most one such flush runs for a log at a time.
     private var runningCheckpoints: [ObjectIdentifier: Job] = [:]
     private var lastCommit = Instant.zero
 
@@ -63,8 +63,9 @@ package final class LogWriteBack {
 
     // MARK: Requests
 
-    /// Queues a background flush of the replica's log. The journal keeps its copies of the log's new batches until that
-    /// flush has succeeded. Call this method before these batches are submitted to the journal.
+    /// Queues a background flush of the replica's log. Call this method before the log's new batches are submitted to
+    /// the journal. The journal then keeps these batches until the flush has made them durable in the log's own segment
+    /// files.
     package func addJournaledCommit(of replica: any FlushableReplica) {
         let job = waitingJob(of: replica)
         if !job.retainsJournal {
@@ -78,9 +79,9 @@ package final class LogWriteBack {
         }
     }
 
-    /// Records the current time as the start of the latest commit, and starts the background flushes that are due.
-    /// Here, a commit is the disk I/O that makes new appends durable. The background flushes run at a faster pace if
-    /// the log directory has had no recent commit.
+    /// Records that the disk has just started to make new appends durable, and starts the background flushes that are
+    /// due. The recorded time (`lastCommit`) sets the pace of the background flushes: they run faster if the disk has
+    /// not done such work recently.
     package func commitsStarted() {
         lastCommit = loop.now
         advance()
@@ -139,8 +140,8 @@ package final class LogWriteBack {
         return job
     }
 
-    /// Starts all of the log directory's flushes that are due, including the flushes that other event loops have
-    /// queued. Then schedules the timer for the next flushes.
+    /// Starts the log directory's queued background flushes that should run now, regardless of which event loop has
+    /// queued them. Then sets a timer for the flushes that should run later.
     func advance(firedTimer: Instant? = nil) {
         let (tails, descriptors) = (
             directory.reserve?.tails, context.node.world.fileSystem.descriptorPressure

@@ -45,8 +45,8 @@ final class WriteBackScheduler: Sendable {
     /// Queues a flush of a log. If a flush of the log is already queued, this method adds `reason` to that flush.
     ///
     /// The reason `journaledCommit` means that the log is about to write batches to the journal. The journal must keep
-    /// these batches until the log's segments are synced. It therefore discards no new entry until the flush has
-    /// succeeded.
+    /// these batches until the log's segments are synced. For that reason, this method makes the journal keep all
+    /// entries that are written from now on, until the flush has succeeded.
     func add(_ id: EntryID, for reason: Queue.Reason, now: Instant) {
         state.withLock { state in
             let position = reason == .journaledCommit ? journal?.retainGroups() : nil
@@ -54,8 +54,8 @@ final class WriteBackScheduler: Sendable {
         }
     }
 
-    /// Removes completed flushes from the queue, and lets the journal release the data that no other queued flush
-    /// needs.
+    /// Removes completed flushes from the queue. The journal keeps its entries until their logs have been flushed, so
+    /// this method also lets the journal discard the entries that no remaining flush depends on.
     func flushesSucceeded(_ ids: [EntryID], on loop: any EventLoop) {
         let now = loop.clock
         state.withLock { state in
@@ -75,13 +75,14 @@ final class WriteBackScheduler: Sendable {
         }
     }
 
-    /// Starts the flushes that are due. Returns the time for which the caller must set a timer, or nil if no new timer
-    /// is needed. When that timer fires, the caller calls this method again and passes the returned time as
-    /// `firedTimer`.
+    /// Starts the flushes that are due.
     ///
-    /// - Parameter load: The directory's load as measured by the calling event loop. This method also takes the
-    ///   journal's utilization into account. An outdated `load.lastCommit` is harmless, because the scheduler keeps the
-    ///   latest time that any event loop has passed.
+    /// - Parameters:
+    ///   - load: The log directory's load, as measured by the calling event loop. `load.lastCommit` may be outdated,
+    ///     because the scheduler uses the latest value from any event loop.
+    ///   - firedTimer: If a timer has triggered this call, the time for which that timer was set.
+    /// - Returns: The time at which the caller must call this method again from a timer, or nil if no new timer is
+    ///   needed.
     func advance(under load: Queue.Load, firedTimer: Instant?, now: Instant) -> Instant? {
         var load = load
         load.pressure = max(load.pressure, journal?.usedFraction ?? 0)

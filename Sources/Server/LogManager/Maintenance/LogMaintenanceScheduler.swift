@@ -350,8 +350,8 @@ package final class LogMaintenanceScheduler {
                         for (kind, rows) in files { try open.directory.write(kind, rows) }
                     }
                     guard !result.failed.contains(id) else { return }
-                    // Empty the journal if it could not be opened because the disk was full. Such a journal still
-                    // contains the entries that the previous process wrote.
+                    // If a full disk has prevented opening the journal, the journal still contains the entries of the
+                    // previous broker process. Remove these entries before marking the shutdown as clean.
                     try open.handle.emptyClosedJournal(node)
                     try onDisk { () throws(FileError) in
                         try open.directory.markCleanShutdown(brokerEpoch: epoch)

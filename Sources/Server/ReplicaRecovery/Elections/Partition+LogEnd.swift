@@ -29,17 +29,17 @@ extension Partition {
     /// Returns the log end offset, and the end offsets of the latest `epochCount` leader epochs in ascending order. The
     /// controller compares the replicas' results to elect a leader.
     ///
-    /// An epoch in which this replica led without appending a record is omitted, because such an epoch does not make
-    /// the log any more complete.
+    /// The result omits an epoch in which this replica was the leader but appended no record, because such an epoch
+    /// does not make the log more complete.
     ///
-    /// No checksum covers the base offset and the leader epoch of a batch, so a damaged log can look longer than an
-    /// intact log. The result therefore treats the log as ending before the following records:
+    /// A damaged log can look longer than an intact log, because no checksum covers the base offset and the leader
+    /// epoch of a batch. The result therefore ignores two parts of the log:
     ///
-    /// - The first batch whose leader epoch is higher than the partition's current leader epoch.
-    /// - Any records at the end of the log that log recovery has marked as unreliable.
+    /// - Everything from the first batch whose leader epoch is higher than the partition's current leader epoch.
+    /// - The records at the end of the log that log recovery has marked as unreliable.
     ///
-    /// The second rule no longer applies once the replica has fetched more records after the unreliable records. A
-    /// leader has then confirmed the log's end, and excluding the records would let a shorter log win the election.
+    /// The unreliable records count again once the replica has fetched further records after them. A leader has then
+    /// confirmed the log's end, and ignoring the records would let a shorter log win the election.
     func logSummary(epochCount: Int) -> (endOffset: Offset, epochEnds: [OffsetAndEpoch]) {
         var epochEnds: [OffsetAndEpoch] = []
         let impossibleEpoch = log.epochEntries.first { $0.epoch > assigned.leaderEpoch }

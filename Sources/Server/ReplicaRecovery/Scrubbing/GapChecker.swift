@@ -128,8 +128,9 @@ final class GapChecker {
         }
     }
 
-    /// Fetches the log start offset and the high watermark of `replica`, and then compares the local log's offset gaps
-    /// above that log start offset.
+    /// Compares the local log with the log of `replica`, to find out whether the local log's offset gaps come from
+    /// compaction or from lost segments. The method first fetches the log start offset and the high watermark of
+    /// `replica`, and ignores the gaps below that log start offset.
     private func compare(
         with replica: BrokerID, _ check: Check, _ completion: @escaping (Outcome) -> Void
     ) {
@@ -201,9 +202,10 @@ final class GapChecker {
     }
 
     private func confirm(_ partition: Partition) {
-        // Do not mark the offset gaps as legitimate while records are known to be missing. The missing range may not be
-        // stored in the log's manifest file yet, so a restart could forget the range. As long as the gaps are not
-        // marked, the broker checks them again after a restart, and finds the missing range again.
+        // Confirming the offset gaps means that no records were lost in them, and that the broker stops checking them.
+        // Do not confirm the gaps while records are known to be missing. The range of the missing records may not be
+        // stored in the log's manifest file yet, so a restart could forget that range. If the gaps stay unconfirmed,
+        // the broker checks them again after the restart, and finds the range again.
         guard partition.log.health.missingRanges.isEmpty || partition.assigned.replicas.count == 1
         else {
             return

@@ -81,8 +81,8 @@ extension LogScrubber {
             findings.remove(.corrupt, from: SegmentKey(key: key, baseOffset: start))
             partition?.removeCorruptRange(at: start)
         }
-        // Report only the missing ranges here. `watchCorruptRanges` reports a corrupt range after its repair has
-        // failed.
+        // A damaged offset range is either missing or corrupt. Report only the missing ranges here. A corrupt range is
+        // reported by `watchCorruptRanges`, after the repair of that range has failed.
         let lost = damaged.filter { $0.cause == .missing }
         context.node.setAside.setUnrepaired(lost.map(\.offsets), of: key, named: partition?.name)
         guard let partition else { return }

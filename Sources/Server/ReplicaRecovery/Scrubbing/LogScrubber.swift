@@ -19,8 +19,8 @@ final class LogScrubber {
     /// The state of the scrubber's integrity check of one log segment.
     final class SegmentScrub {
         let partition: Partition
-        /// The log directory that contained the segment when this check began. The scrubber checks one segment of a
-        /// directory at a time, and must continue in this directory even if the replica has moved in the meantime.
+        /// The log directory that contained the segment when this check began. When the check ends, the scrubber starts
+        /// the next check in this directory, even if the replica has moved to another directory in the meantime.
         let directory: LogDirectoryHandle
         var scan: SegmentIntegrityScan
         var repair: SegmentRepair?
@@ -254,7 +254,8 @@ final class LogScrubber {
             scrubNext(in: run.directory)
         case .success(.corrupt(let corruption)): handleCorruption(corruption, run)
         case .failure(let error):
-            // A read error takes the directory offline, so that the broker stops writing to that disk too.
+            // Take the log directory offline after a read error, so that the broker also stops writing to the failing
+            // disk.
             run.partition.storageFailed(error)
             scrubNext(in: run.directory)
         }

@@ -4,9 +4,9 @@ internal import Ports
 internal import Replicas
 internal import ServerCore
 
-/// The faults that the scrubber has found in the segments of one event loop, and the gauges that count the faulty
-/// segments. A fault is removed when a check finds the segment intact, or when the segment is no longer part of a log
-/// on this broker.
+/// The faults that the log scrubber has found in segments, and the gauges that count the faulty segments. Each instance
+/// covers the partitions of one event loop. A fault is removed when a check finds the segment intact, or when the
+/// segment is no longer part of a log on this broker.
 final class ScrubFindings {
     enum Kind: Hashable {
         case corrupt

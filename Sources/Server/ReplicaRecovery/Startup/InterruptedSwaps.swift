@@ -41,11 +41,12 @@ struct InterruptedSwaps {
         }
     }
 
-    /// Finds the old logs that a rebuild from the leader was replacing when the process stopped. Moves each old log
-    /// into the set-aside store, which keeps removed records for an operator. Call this method after
-    /// `promoteFutureLogs`.
+    /// Cleans up after the log replacements that were in progress when the process stopped. A follower replaces its log
+    /// after it has fetched a new copy from the leader (a rebuild). This method moves each replaced log into the
+    /// set-aside store, which keeps removed records for an operator. Call this method after `promoteFutureLogs`.
     ///
-    /// These old logs are named like deleted logs. The method returns their paths, which the caller must not remove.
+    /// Returns the paths of the replaced logs. The caller must not remove these paths, although they are named like
+    /// deleted logs.
     func setAsideRebuiltLogs(_ contents: Contents) -> Set<String> {
         let (evidence, log) = (SwapEvidence(in: contents.values), node.logging.log("storage"))
         var kept: Set<String> = []
@@ -95,7 +96,8 @@ struct InterruptedSwaps {
         } catch .file(let error) {
             throw error
         } catch {
-            // The future log is corrupt. Log recovery reports the corruption when it opens the promoted log.
+            // The future log is corrupt. Only warn here. Log recovery reports the corruption later, when it opens this
+            // log as the partition's current log.
             node.logging.log("storage").warn("futureLogOpenFailed", ["path": path, "cause": error])
         }
     }

@@ -15,7 +15,8 @@ final class StartupJournalReplay: Sendable {
     private let node: Node
     private let log: Log
     private let directories: [LockedLogDirectory]
-    /// The directories that had a `KafkaGuard`, which keeps Apache Kafka from starting, before this process started.
+    /// The log directories that already had a `KafkaGuard` when this process started. A `KafkaGuard` is a subdirectory
+    /// that prevents Apache Kafka from starting on the log directory.
     private let guarded: Set<DirectoryID>
     private let now: Timestamp
     private let results: Mutex<[Result<JournalRecovery, LogError>?]>
@@ -65,17 +66,17 @@ final class StartupJournalReplay: Sendable {
             do throws(LogError) {
                 return try attempt()
             } catch {
-                // If the disk is full, release the space that is reserved for batches that are buffered in memory, and
-                // try again. The replay may use this space, because it writes the batches that the previous process had
-                // buffered.
+                // If the disk is full, release reserved disk space and try again. The broker reserves this space so
+                // that it can write the batches that it buffers in memory. The journal replay may use the space,
+                // because the replay writes the batches that the previous process had buffered.
                 guard error.isNoSpace,
                     try onDisk({ () throws(FileError) in try reserve.tails.releaseDiskSpace() })
                 else { throw error }
                 return try attempt()
             }
         }
-        // Opening the logs needs free disk space, and the journal replay may have used the space that was released for
-        // that purpose. Release more of the disk reserve.
+        // Opening the logs needs free disk space. Part of the disk reserve was already released for that step, but the
+        // journal replay may have used up that space. Release more of the reserve.
         if directory.isFull, !recovery.restoredLogs.isEmpty {
             do throws(FileError) { try reserve.releaseForOpeningLogs() } catch {
                 throw .file(error)

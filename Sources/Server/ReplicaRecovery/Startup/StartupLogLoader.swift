@@ -146,9 +146,9 @@ package final class StartupLogLoader: Sendable {
             return
         }
         let file = RegistrationFile(in: open.handle.path, on: node.world.fileSystem)
-        // The clean shutdown marker alone does not prove a clean shutdown. A controlled shutdown also removes the
-        // broker epoch from the registration file. If that file still has an epoch, someone may have overwritten this
-        // directory with a copy that was taken from a running broker.
+        // Trust the clean shutdown marker only if the registration file has no broker epoch. A controlled shutdown
+        // removes the epoch from that file. If both the marker and an epoch exist, someone may have copied the files of
+        // a running broker over this directory.
         if file.read() == nil { state.withLock { _ = $0.cleanDirectories.insert(open.handle.id) } }
         do throws(FileError) {
             try file.replace(
@@ -191,8 +191,8 @@ package final class StartupLogLoader: Sendable {
         }
     }
 
-    /// Records that the log lacks the offsets from `start` to its expected end. The missing offsets are reported as
-    /// lost if the replica becomes the leader (docs/design/storage.md). The expected end is the maximum of the
+    /// Records that the log has lost its records from the offset `start` onward. The loss is reported if the replica
+    /// becomes the leader (docs/design/storage.md). The lost range ends at the highest of three offsets: the
     /// checkpointed recovery point, the checkpointed high watermark and `synced`.
     ///
     /// - Parameter synced: The highest end offset that the log is known to have had before it lost records, if any.
@@ -336,7 +336,8 @@ package final class StartupLogLoader: Sendable {
         let handle = open.handle
         let (report, loss) = (opened.recoveryReport, opened.health.loss)
         // If the log may have lost records at its end, record their offsets as missing. Skip this step if log recovery
-        // has itself moved committed records out of the log, because recovery has already reported that loss.
+        // has removed committed records from the log and saved them for an operator. In that case, recovery has already
+        // reported the loss.
         if report.setAside.allSatisfy({ $0.impact != .committed }),
             loss != nil || opened.logEndOffset < contents.highWatermarks[name] ?? .zero
         {
@@ -390,8 +391,8 @@ package final class StartupLogLoader: Sendable {
             return state.pendingDirectoryCount == 0 ? state : nil
         }
         guard let done else { return }
-        // The journals can now be emptied, because every data loss that the journal replay has detected is now stored
-        // in the manifest file of the affected log.
+        // Opening a journal empties it. That is safe now: if the replay of the journal has detected that a log lost
+        // data, the log's manifest file has already recorded the loss.
         for open in directories where done.errorMessage == nil {
             do throws(LogError) { try open.handle.openJournal(node) } catch {
                 handleDirectoryFailure(open, error)

@@ -137,8 +137,8 @@ extension DeletedLogRestorer {
         }
     }
 
-    /// Finishes the restore of an undeleted log once the checkpoint files contain the log's offsets. A restart can then
-    /// open the log like any other log.
+    /// Finishes restoring a log of a deleted topic, if the checkpoint files now contain the log's offsets. From then
+    /// on, a restarted broker can open the log like any other log.
     func finishIfCheckpointed(_ restore: Restore, since round: Int) {
         guard let partition = replicaManager.partitions[restore.target],
             !partition.directory.isOffline

@@ -18,8 +18,11 @@ package final class DeletedLogRestorer: DeletedLogListener {
     final class Restore {
         /// A restore moves through these steps in order, and may skip to `finished` from any of them.
         enum Step {
-            /// The restore waits for two conditions. No shard may still use the topic's name. The deleted topic's log
-            /// must also have arrived in the set-aside store, the area on disk that keeps removed logs.
+            /// The restore waits until both of these conditions hold:
+            ///
+            /// - All shards have stopped using the topic's name.
+            /// - The deleted topic's log has been moved to the set-aside store, the area on disk that keeps removed
+            ///   logs.
             case waiting
             /// The directory's background thread recovers the log, or syncs its move out of the store.
             case working

@@ -29,8 +29,8 @@ package final class FutureReplica {
     package let log: PartitionLog
     private unowned let partition: Partition
     private let loop: any EventLoop
-    /// The rebuilder, which fetches the oldest batches of the future log from the leader. The value is nil if all
-    /// batches are copied from the local log.
+    /// The component that fetches the oldest batches from the leader and adds them to the future log. The value is nil
+    /// if the future log gets all of its batches from this broker's current log.
     let rebuilder: ReplicaRebuilder?
     private var isStopped = false
     /// True while the future log waits for corrupt source data to be repaired.
@@ -290,8 +290,8 @@ package final class FutureReplica {
     /// Retries the copy later, after corrupt data was read from the source log. Corruption does not take a directory
     /// offline. The scrubber repairs the data from another replica.
     private func waitForRepair(_ error: LogError) {
-        // If this copy is part of rebuilding the log from the leader, do not wait for the scrubber's repair. Fail the
-        // rebuild instead. The next rebuild attempt fetches the affected records from the leader.
+        // If this future replica is part of a rebuild of the log from the leader, fail the rebuild instead of waiting
+        // until the corrupt data is repaired. The next rebuild attempt fetches the affected records from the leader.
         guard rebuilder == nil else {
             return partition.reportFailure(of: rebuilder, in: directory, error)
         }
@@ -322,8 +322,9 @@ package final class FutureReplica {
                 directory.markFull()
                 return handleTargetFull()
             }
-            // A resource shortage during a rebuild does not take the future log's directory offline, because that
-            // directory usually also holds the replica's current log, which would go offline too.
+            // Take the future log's directory offline, with one exception: a resource shortage while the replica is
+            // rebuilding its log from the leader. In a rebuild, the current log is usually in the same directory, and
+            // would go offline too.
             if rebuilder == nil || !error.isResourceShortage {
                 // Take the directory offline first, so that the future log is not deleted. If the replacement of the
                 // current log has failed halfway, the future log may be the only log that the next startup finds.

@@ -45,8 +45,8 @@ final class GroupCommit {
         }
     }
 
-    /// The delay before a partition retries a sync that has failed because the disk was too full to write the record
-    /// batches that the partition buffers in memory.
+    /// The delay before a partition retries a sync after a disk-full error. That error can occur when the sync writes
+    /// the record batches that the partition has buffered in memory.
     private static let retryBackoff = Duration.seconds(1)
 
     private var queues: [DirectoryID: DirectoryQueue] = [:]
@@ -223,9 +223,9 @@ final class GroupCommit {
 extension Partition: FlushableReplica {
     package func flushWriteFailed(_ error: LogError, in directory: LogDirectoryHandle) {
         guard error.isNoSpace else { return replicaManager.failDirectory(directory, error, name) }
-        // Mark the directory as full, but do not release the disk space that the broker reserves for a full disk.
-        // In-memory batches have a separate reserve. The failed write has already used that reserve, and may use no
-        // other.
+        // Mark the directory as full, but keep the directory's general reserve of disk space. The failed write was
+        // flushing in-memory batches. Such a write may use only the space that is reserved for these batches, and it
+        // has already used that space.
         guard directory.markFull() else { return }
         context.node.log.error(
             "diskFull", ["directory": directory.path, "partition": name, "cause": error])

@@ -85,8 +85,10 @@ extension Partition {
         return append(validated.batch, of: part, epoch: epoch)
     }
 
-    /// The memory budget for batches that are not written to their segment yet. It is nil if the topic acknowledges
-    /// records before they are durable.
+    /// The memory budget for batches that are buffered in memory before they are written to their segment file.
+    ///
+    /// The value is nil if the topic acknowledges records before they are durable. The batches of such a topic must be
+    /// written to the file at once, so that they survive `kill -9`.
     private var tailBudget: TailBudget? { settings.flushBeforeAck ? directory.tailBudget : nil }
 
     /// Returns the outcome for a batch that failed validation. Two causes lead to a second attempt.
@@ -202,10 +204,11 @@ extension Partition {
                 return .appended(outcome, requiredOffset: earlier.lastOffset.next)
             }
         } catch {
-            // Retry the append if the batch comes from an unknown producer and was rejected as out of sequence. An
-            // unknown producer may start at any sequence number, because its state may have expired (KIP-360). Do not
-            // retry with transaction version 2, in which every transaction has its own epoch and starts at sequence 0
-            // (KIP-890).
+            // Retry the append if the log has rejected the sequence number of an unknown producer. Such a producer may
+            // start at any sequence number, because its state may have expired (KIP-360).
+            //
+            // Do not retry with transaction version 2. In that version, every transaction has its own epoch and must
+            // start at sequence 0 (KIP-890).
             guard case .producer(.outOfOrderSequence) = error, !isProducerAdmitted,
                 part.verification?.addsPartition != true, isFromNewProducer(batch),
                 !followsMissingBatch(batch.header)
@@ -215,9 +218,10 @@ extension Partition {
         }
     }
 
-    /// Returns true if this broker has recently rejected the producer's previous batch with a retriable error. The log
-    /// must then not accept the batch that `header` describes, because the retry of the previous batch would arrive out
-    /// of order (decision 0490).
+    /// Returns true if this broker has recently rejected the producer's previous batch with a retriable error.
+    ///
+    /// In that case, the log must also reject the batch that `header` describes. Otherwise this batch would be appended
+    /// before the producer retries the previous batch, and the two batches would be out of order (decision 0490).
     private func followsMissingBatch(_ header: RecordBatchHeader) -> Bool {
         guard let epochStart = leader?.epochStart else { return false }
         let rejectionKey = replicaManager.rejectionKey(key, header)
@@ -247,7 +251,8 @@ extension Partition {
         }
     }
 
-    /// Returns a retriable error if a broker has no memory for the state of another producer (docs/design/requests.md).
+    /// Returns a retriable error if the leader or a follower lacks the memory to store the state of a new producer
+    /// (docs/design/requests.md). Otherwise returns nil.
     private func rejectionOfNewProducer() -> ProducePartitionResult? {
         let memory = context.node.memory
         guard

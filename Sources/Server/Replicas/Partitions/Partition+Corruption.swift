@@ -93,9 +93,9 @@ extension Partition {
         else {
             return nil
         }
-        // After a recovery, an offset gap may indicate lost records until a comparison with other replicas rules that
-        // out. Consumers of a compacted topic may still read past such a gap. Gaps are normal in a compacted topic, and
-        // the topic must stay readable while the other replicas are down.
+        // After log recovery, it can be unknown whether an offset gap is due to lost records. Consumers must stop at
+        // such a gap until a comparison with other replicas has ruled out a loss. Compacted topics are exempt, because
+        // gaps are normal in them, and they must stay readable while the other replicas are down.
         return log.health.firstUnreadableRange(
             from: offset, isReadCommitted: isReadCommitted,
             stopsAtGaps: isConsumer && settings.cleaning == nil)

@@ -30,10 +30,12 @@ extension Partition {
 
     /// Returns true if the follower has disk space for fetched records.
     ///
-    /// On a full disk, records of earlier leader epochs may use the reserved disk space if this replica is in the ISR,
-    /// or if the ISR has fewer than `min.insync.replicas` members. The leader needs the follower to store these
-    /// records: a new leader can serve all committed records only after `min.insync.replicas` replicas have caught up
-    /// to the start of the leader's epoch.
+    /// On a full disk, the follower may store records of earlier leader epochs in the reserved disk space. The reason
+    /// is that a new leader can serve all committed records only after `min.insync.replicas` replicas have caught up to
+    /// the start of the leader's epoch.
+    ///
+    /// The follower may use the reserved space for these records only if it is in the ISR, or if the ISR has fewer than
+    /// `min.insync.replicas` members.
     func hasSpaceAsFollower(for records: SharedBytes) -> Bool {
         guard directory.isFull else { return true }
         guard isReserveAvailable else { return false }

@@ -31,11 +31,10 @@ extension Partition {
             replicaManager.followerListener?.followerOffsetsChanged(self)
             return
         }
-        // Handle a broker that was down when the operator confirmed a quorum recovery (docs/design/quorum.md).
-        // Retention is suspended until that confirmation, so the leader may have deleted old records since then. If the
-        // truncation would keep only records below the leader's log start offset, the broker cannot compare these
-        // records with the leader's log. The broker therefore removes all of its local records, and keeps a copy for
-        // the operator.
+        // Handle a broker that was down when the operator confirmed a quorum recovery (docs/design/quorum.md). The
+        // confirmation resumed retention, so the leader may have deleted its old records. If the truncation would keep
+        // only records that the leader no longer has, the broker cannot verify the kept records. The broker then
+        // removes all of its local records, and saves a copy for the operator.
         let isUnexamined = context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
         let keepsPrefix = !isUnexamined || point > leaderStart
         let target = truncationTarget(removingFrom: keepsPrefix ? point : log.logStartOffset)
@@ -92,8 +91,9 @@ extension Partition {
         try forgetRemovedUnreliableRecords()
     }
 
-    /// Log recovery can mark the records from some offset on as unreliable. This method clears that mark if the log no
-    /// longer contains any of these records, so that the mark does not cause a rebuild of the log.
+    /// Clears the log's `unreliableOffset` if the log no longer has any records at or after that offset. Log recovery
+    /// sets that offset to mark those records as unreliable. If the offset stayed set, it would cause a needless
+    /// rebuild of the log.
     private func forgetRemovedUnreliableRecords() throws(LogError) {
         guard let first = log.loss?.unreliableOffset,
             max(first, log.logStartOffset) >= log.logEndOffset

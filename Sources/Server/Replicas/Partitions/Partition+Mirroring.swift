@@ -9,7 +9,7 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The state of a cluster mirror that applies to one partition (decision 0380).
+/// The mirroring state of one partition whose topic is copied from another cluster (decision 0380).
 package final class PartitionMirrorState {
     package let topic: MirroredTopicState
     package let cut: MirroredTopicState.PartitionCut
@@ -31,12 +31,13 @@ extension Partition {
     /// epochs. The local leader does not add its own epoch to such a log.
     var keepsSourceEpochs: Bool { mirror.map { !$0.topic.phase.isDetached } ?? false }
 
-    /// Returns true if this replica must remove its latest leader epoch from the leader epoch cache when that epoch has
-    /// no records. A mirrored log needs this removal, because it would otherwise reject the source cluster's batches,
+    /// Returns true if this replica must remove an empty latest epoch (an epoch without records) from its leader epoch
+    /// cache. A mirrored log must remove such an epoch. Otherwise the log would reject the source cluster's batches,
     /// which have lower epochs.
     ///
-    /// The exception is a follower whose records have all been deleted. Such a follower may have missed a failback,
-    /// which makes a former source topic a mirror. With no records left, only the cached epoch can reveal that case.
+    /// A follower whose records have all been deleted keeps the epoch. This follower may have missed a failback, in
+    /// which its topic changed from the source to the mirror. The cached epoch is the only remaining evidence that the
+    /// follower's log is older than the failback.
     func mustDropEmptyEpoch(asLeader isLeader: Bool) -> Bool {
         let isPurged = log.logStartOffset > .zero && log.logStartOffset == log.logEndOffset
         return keepsSourceEpochs && (isLeader || !isPurged)
@@ -48,8 +49,11 @@ extension Partition {
         mirror.map { (log.latestEpoch ?? .none).rawValue < $0.topic.failoverEpoch } ?? false
     }
 
-    /// The last stable offset, which limits `read_committed` consumers, compaction and uploads to tiered storage. In a
-    /// mirrored topic, this offset also excludes every record that a failover would remove or abort.
+    /// The last stable offset. `read_committed` consumers, compaction and uploads to tiered storage stop at this
+    /// offset.
+    ///
+    /// In a mirrored topic, a failover can remove the newest records or abort their transactions. The last stable
+    /// offset never advances past such a record.
     package var lastStableOffset: Offset {
         let stable = log.lastStableOffset(highWatermark: highWatermark)
         guard let mirror, isMirrored || precedesFailover else { return stable }
@@ -94,11 +98,12 @@ extension Partition {
                 + "source cluster, or fail over with martlet cluster-mirrors --stop."
             return .rejected(.failure(.policyViolation, message))
         }
-        // The request writes a transaction marker. This cluster's transactions have no records in a mirrored log, so
-        // the marker is normally acknowledged and dropped. Two cases return a retriable error instead:
-        // - A failover is in progress. Another replica may already have accepted records of the marker's transaction.
-        // - A failback has not yet removed the records that were produced in this cluster. If the failback is
-        //   cancelled, these records stay, and the marker must end their transaction.
+        // The request writes a transaction marker for a local transaction. A mirrored log normally has no records of
+        // local transactions, so acknowledge the marker without appending it. In two cases, the log may have such
+        // records, so return a retriable error instead:
+        // - A failover is in progress. Another replica may already have accepted records of the transaction.
+        // - A failback is in progress, and has not yet removed the locally produced records. If the failback is
+        //   cancelled, these records stay, and their transaction needs the marker.
         return topic.phase == .stopping || mirror.cut.keepsOwnRecords
             ? .rejected(.failure(.notLeaderOrFollower))
             : .appended(ProducePartitionResult(), requiredOffset: .zero)
@@ -107,7 +112,8 @@ extension Partition {
     /// The reason why the leader cannot append batches from the source cluster at present, or nil if the leader can
     /// append them.
     package var mirrorAppendObstacle: String? {
-        // A failover appends only transaction markers, which may use the disk reserve.
+        // A failover appends only transaction markers. If the disk is full, these markers may use the reserved disk
+        // space.
         guard hasSpaceAsLeader(isTransactionMarker: mirror?.topic.phase == .stopping) else {
             return "The log directory \(directory.path) is full."
         }
@@ -137,20 +143,21 @@ extension Partition {
 
     /// Returns the offset to which the log must be truncated in order to remove the records from `offset` on.
     ///
-    /// Normally the result is `offset`, but at least the log start offset. A failback of a mirrored topic removes the
-    /// records that only this cluster has (divergent records). The failback needs a different result in two cases:
+    /// Normally the result is `offset` or the log start offset, whichever is higher. The result can differ during a
+    /// failback, in which a cluster mirror removes the records that only this cluster has:
     ///
-    /// - Compaction may have removed earlier records because divergent records have the same keys
-    ///   (`mayLackSharedRecords`). In the mirror phase `logTruncation`, the whole log is then removed and copied again.
-    /// - The log start offset may be above `offset`. The truncation then lowers the log start offset, because the
-    ///   source cluster has different records at these offsets.
+    /// - If `offset` is below the log start offset, the result is `offset`. The source cluster has different records
+    ///   from that offset on.
+    /// - If compaction may have deleted a record below `offset` in favor of a record that is now being removed, the
+    ///   result removes the whole log. In the mirror phase `logTruncation`, the mirror then copies the log again.
     ///
-    /// The first case also applies to a newly elected leader if a failover has interrupted the failback. That leader
-    /// removes its whole log, so that the failover is reported as incomplete.
+    /// A failover can interrupt the failback. The compaction rule then also applies to a newly elected leader. That
+    /// leader's empty log causes the failover to be reported as incomplete.
     func truncationTarget(removingFrom offset: Offset) -> Offset {
         guard let mirror else { return max(offset, log.logStartOffset) }
-        // `stableOffset` is the offset at which a future failover would truncate the log. A failback resets this offset
-        // to zero until the mirror stores a new value. Zero therefore means that the failback is unfinished.
+        // A failback (mirroring back into the former source cluster) is unfinished if `stableOffset` is zero. The
+        // failback resets `stableOffset` to zero, and the value stays zero until the mirror stores the offset at which
+        // a future failover would truncate the log.
         let isInterruptedFailback = follower == nil && mirror.cut.stableOffset == 0
         if mirror.topic.phase == .logTruncation || isInterruptedFailback,
             mayLackSharedRecords(below: offset)
@@ -160,14 +167,17 @@ extension Partition {
         return isMirrored || precedesFailover ? offset : max(offset, log.logStartOffset)
     }
 
-    /// Returns true if compaction may have removed a record below `offset` because a record at or above `offset` has
-    /// the same key. If a cluster mirror truncates the log at `offset`, that key would then be missing.
+    /// Returns true if truncating the log at `offset` could lose a key because of compaction. Compaction may have
+    /// removed the key's record below `offset` in favor of a newer record at or above `offset`. The truncation would
+    /// remove the newer record too.
     func mayLackSharedRecords(below offset: Offset) -> Bool {
         guard let mirror else { return false }
-        // Only a failback (mirroring back into the former source cluster) treats an offset gap above `offset` as a sign
-        // that compaction has removed earlier records. In any other truncation, the gap was copied from the source
-        // cluster and affects no earlier record. A failback normally truncates in the phase `logTruncation`. A replica
-        // that was down during that phase truncates when it restarts.
+        // An offset gap above `offset` may show that compaction has also removed records below `offset`. Check for such
+        // gaps only during a failback (mirroring back into the former source cluster). In all other cases, the gap was
+        // copied from the source cluster and does not affect the records below `offset`.
+        //
+        // A failback normally truncates the log in the phase `logTruncation`. The second condition covers a replica
+        // that was down during that phase and truncates its log after the restart.
         let mayBeFailback =
             mirror.topic.phase == .logTruncation || offset.rawValue <= mirror.cut.sharedEndOffset
         return log.cleanedUpTo > offset || mayBeFailback && mayHaveCopiedCompaction(beyond: offset)
@@ -175,9 +185,9 @@ extension Partition {
 
     /// Returns true if this replica may have fetched its records from a log that was already compacted beyond `offset`.
     ///
-    /// A Fetch response does not show how far the sender's log is compacted, so any offset gap in the fetched records
-    /// counts as evidence. If this log has only transaction markers from `offset` on, the gaps below `offset` are
-    /// ignored.
+    /// A Fetch response does not show how far the sender's log is compacted. The method therefore treats any offset gap
+    /// in the fetched records as a sign of such compaction, even a gap below `offset`. There is one exception: a gap
+    /// below `offset` does not count if this log has only transaction markers from `offset` on.
     private func mayHaveCopiedCompaction(beyond offset: Offset) -> Bool {
         log.isCompacted(from: offset)
             || settings.cleaning != nil && log.copiedGapEnd > log.logStartOffset
@@ -242,9 +252,9 @@ extension Partition {
             var end = Offset(mirror.cut.endOffset)
             if mirror.topic.phase == .stopping { end = try endOfLastBatch(below: end) }
             guard end < log.logEndOffset else {
-                // No record has to be removed, but `hasRecordsBeyondCut` would still request a truncation. It does so
-                // while the log's latest leader epoch is older than the failover. Add the current leader epoch to the
-                // log, so that `hasRecordsBeyondCut` becomes false.
+                // No record has to be removed. However, `hasRecordsBeyondCut` stays true as long as the log's latest
+                // leader epoch is older than the failover. Add the current leader epoch to the log, so that
+                // `hasRecordsBeyondCut` becomes false and the replica can become the leader.
                 try log.beginEpoch(assigned.leaderEpoch)
                 return becomeLeader(assigned, isFromResponse: false)
             }

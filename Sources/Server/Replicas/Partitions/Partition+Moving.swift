@@ -7,7 +7,8 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Starts and cancels a replica's future log, for a move between log directories or for a rebuild from the leader.
+/// The methods that start and cancel the creation of a future log, which is a new log that will replace the replica's
+/// current log. A replica uses a future log to move to another log directory, or to rebuild its log from the leader.
 extension Partition {
     /// Blocks appends while the future log replaces the current log, until that swap ends or `unblockAppends` is
     /// called. Returns false if the swap cannot begin yet.
@@ -41,8 +42,8 @@ extension Partition {
     /// also completes the move.
     var rebuildDirectory: LogDirectoryHandle { future?.directory ?? directory }
 
-    /// Creates the future log for a rebuild. The first part of that log is fetched from the leader, and the rest is
-    /// copied from the current log.
+    /// Starts to rebuild this replica, by creating a future log that will replace the current log. The future log gets
+    /// its older records from the leader, and its remaining records from the current log.
     func copyFromLeader(for rebuilder: ReplicaRebuilder) {
         let target = rebuildDirectory
         discardReplacement()
@@ -141,9 +142,9 @@ extension Partition {
 
     private func emptyCopy(in target: LogDirectoryHandle) throws(LogError) -> PartitionLog {
         let id = UUID.random { context.node.world.entropy.next() }
-        // At startup, Apache Kafka replaces a log with a future log in the same log directory, even if the future log
-        // is incomplete. A future log in the current log's directory is therefore named like a deleted log until it is
-        // complete.
+        // If a future log is in the same log directory as the current log, give the future log the name of a deleted
+        // log until it is complete. Otherwise, if Apache Kafka started on this directory, Kafka would replace the
+        // current log with the incomplete future log.
         let path =
             target === directory
             ? "\(target.path)/\(LogDirectoryName.deleted(name, id))"
@@ -160,9 +161,9 @@ extension Partition {
     /// Closes the future log of a move for a clean shutdown, so that the next process can resume the move. Returns the
     /// directory of that log, or nil if the replica has no move that may be resumed. Blocks on disk I/O.
     func suspendMove() -> LogDirectoryHandle? {
-        // Do not suspend the move if the metadata already assigns the replica to the move's destination directory. The
-        // incomplete future log would stay on disk. If Apache Kafka then started on these directories, Kafka would make
-        // that incomplete log the current log.
+        // Do not suspend the move if the metadata already assigns the replica to the move's destination directory.
+        // Suspending a move leaves the incomplete future log on disk. If Apache Kafka were then started on these
+        // directories, Kafka would make that incomplete log the current log.
         guard lifecycle.source == .ownLog, let moved = future, !moved.directory.isOffline,
             context.image.partition(key)?.directory(on: context.nodeID) != moved.directory.id
         else { return nil }

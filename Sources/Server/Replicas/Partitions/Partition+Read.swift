@@ -184,8 +184,10 @@ extension Partition {
         }
     }
 
-    /// Returns true if a consumer that has read all records of this replica must continue at another broker. An
-    /// isolated leader and a follower outside the ISR still serve committed records, but may never receive new records.
+    /// Returns true if a consumer that has read all records of this replica must continue at another broker.
+    ///
+    /// This applies to a follower outside the ISR, and to a leader that is cut off from the cluster and has probably
+    /// been replaced. Such a replica still serves committed records, but may never receive new records.
     private func mustRedirectAtEnd(_ reader: FetchClient) -> Bool {
         guard case .consumer(_, let place) = reader else { return false }
         guard follower != nil else { return replicaManager.isIsolatedLeader(of: key) }

@@ -19,8 +19,9 @@ extension Partition {
     func checkForMissedCompaction(in records: SharedBytes, leaderHighWatermark: Offset)
         throws(LogError)
     {
-        // An offset gap causes a rebuild only in a compacted topic. In any other topic, a gap may mean that the leader
-        // has lost records. A copy of the leader's log could then lack records that this replica still has.
+        // Replace this log with a copy of the leader's log only if the topic is compacted. In any other topic, an
+        // offset gap may mean that the leader has lost records. The copy could then lack records that this replica
+        // still has.
         guard !lifecycle.isSwapping else { return }
         if settings.cleaning != nil,
             let end = try endOfMissedRecords(in: records, leaderHighWatermark: leaderHighWatermark)
@@ -96,7 +97,7 @@ extension Partition {
         return rebuilder != nil && rebuilder?.obstacle == nil
     }
 
-    /// Stops the rebuild of the log for the current leader epoch, and discards the incomplete future log.
+    /// Stops rebuilding this replica's log from the leader's log, and discards the incomplete future log.
     func endRebuild() {
         rebuilder.take()?.stop()
         markUnrepairedByRebuild()
@@ -135,9 +136,9 @@ extension Partition {
         // A follower must not rebuild its log from this leader in two cases:
         // - The leader's log has an offset gap that no other replica has confirmed as legitimate. The gap may be a lost
         //   segment whose records the follower still has.
-        // - The high watermark has not reached the start of this leader epoch yet, and the log was compacted above the
-        //   high watermark. Compaction removes a record if a later record has the same key. The follower could not
-        //   determine which later records have caused such removals.
+        // - The leader was just elected, so its high watermark may be too low, and its log is compacted above that high
+        //   watermark. Compaction has removed records in favor of newer records with the same keys. The follower relies
+        //   on the high watermark to know how far its log must reach in order to contain these newer records.
         guard log.health.unconfirmedGaps.isEmpty,
             isHighWatermarkCurrent || !log.isCompacted(from: highWatermark)
         else { return .failure(.offsetNotAvailable) }

@@ -30,8 +30,8 @@ extension Partition {
         }
     }
 
-    /// Returns a `Removal` that discards all records and restarts the log at `offset`. Two kinds of replicas use such a
-    /// removal: a follower, and a newly elected leader whose local log ends before the log in tiered storage.
+    /// Returns a `Removal` that discards all records and restarts the log at `offset`. The replica is either a
+    /// follower, or a newly elected leader whose local log is behind the partition's records in tiered storage.
     func removalOfWholeLog(restartingAt offset: Offset, impact: SetAsideImpact?) -> Removal {
         let reason: RemovalReason =
             followedLeadership.map { .outsideLeaderLog($0, mayBeCommitted: impact != nil) }
@@ -125,9 +125,10 @@ extension Partition {
     /// broker keeps a copy of the removed records, and stores this classification with the copy.
     private func impactOfKeeping(_ removal: Removal) -> SetAsideImpact {
         guard context.isDeletionHeld else { return removal.impact ?? .possiblyCommitted }
-        // Deletions are suspended because the quorum was recovered. The recovered metadata may have an outdated ISR, so
-        // the leader may lack committed records, and `removal.impact` may be too optimistic. Treat records that seem
-        // safe to delete (a nil impact) as possibly committed, and all other records as committed.
+        // Deletions are suspended because an operator has recovered the metadata quorum. The recovered metadata may
+        // have an outdated ISR, so the leader may lack committed records. `removal.impact` may therefore understate the
+        // loss. If the records seem safe to delete (the impact is nil), treat them as possibly committed. Otherwise
+        // treat them as committed.
         return removal.impact == nil ? .possiblyCommitted : .committed
     }
 
@@ -196,8 +197,8 @@ extension Partition {
         lowerCheckpointsToLogEnd()
     }
 
-    /// Clears the data loss that log recovery has noted in the log's manifest file. Call this method once the replica
-    /// is the leader or has caught up with its leader.
+    /// Removes the note in the log's manifest file that says that the log may have lost records. Log recovery writes
+    /// this note. Call this method once the replica is the leader or has caught up with its leader.
     func clearLoss() {
         guard log.loss != nil else { return }
         do throws(LogError) {

@@ -10,7 +10,7 @@ internal import Telemetry
 /// Replaces the current log with a complete future log.
 extension Partition {
     /// Asks the `RemovalPolicy` whether the future log may replace the current log. The result also states whether the
-    /// files of the replaced log must be kept for an operator.
+    /// current log's files must then be kept on disk, so that an operator can recover their records.
     ///
     /// - Parameter moved: The future replica, whose log must be complete.
     func decideReplacement(by moved: FutureReplica) -> RemovalPolicy.Decision {
@@ -26,17 +26,18 @@ extension Partition {
         try writeMoveMarker(to: moved.directory)
         let fileSystem = context.node.world.fileSystem
         do throws(LogError) {
-            // While a rebuild's future log is incomplete, its directory is named like a deleted log. Durably give that
-            // directory the regular name of a future log before the current log is renamed, so that a startup after a
-            // crash finds the future log.
+            // When a follower rebuilds its log from the leader, it writes the new log (the future log) to a directory
+            // that is named like a deleted log. The future log is now complete, so durably give its directory the
+            // regular name of a future log. Do this before the current log is renamed, so that a startup after a crash
+            // finds the future log.
             if case let path = completePath(of: moved), path != moved.log.directory,
                 moved.log.isOnDisk
             {
                 try Self.renameDurably(moved.log.directory, to: path, on: fileSystem)
             }
-            // Rename the current log to a name that contains the future log's unique ID. This rename happens only when
-            // the future log is complete. A startup after a crash therefore takes the new name as proof of
-            // completeness.
+            // Rename the current log's directory so that its name contains the future log's unique ID. This rename
+            // happens only when the future log is complete. After a crash, the new name therefore proves to the broker
+            // that the future log is complete.
             return try log.renameForReplacement(moved.log.manifestHead.logID.uuid)
         } catch {
             // Undo the rename of the future log, but only if the current log has not been renamed. If the current log
@@ -147,16 +148,18 @@ extension Partition {
         }
     }
 
-    /// Indicates whether the old log, which a rebuild replaces, may contain committed records that the new log lacks.
+    /// Indicates whether the old log may contain committed records that the rebuilt log lacks.
     ///
     /// The value is `.noLoss` for an ordinary rebuild, which is needed only because the replica has missed a
-    /// compaction. The broker keeps replaced logs on disk, but deletes the `.noLoss` logs when disk space is low.
-    /// Otherwise, the many rebuilds after an outage could fill the disk.
+    /// compaction. The broker keeps old logs on disk, but deletes the `.noLoss` logs when disk space is low. Without
+    /// that deletion, the many rebuilds after an outage could fill the disk.
     ///
     /// The value is `.possiblyCommitted` for any other rebuild, because the leader's log may be incomplete. For
-    /// example, a leader that runs Apache Kafka does not detect its own lost segments. A leader may also have lost a
-    /// key entirely after an unclean election: compaction has removed the key's old record, and the leader lacks the
-    /// newer record.
+    /// example:
+    ///
+    /// - A leader that runs Apache Kafka does not detect that it has lost segments.
+    /// - After an unclean election, the leader may lack a key's newest record. If compaction has already removed the
+    ///   key's older records, the leader has no record of that key at all.
     private var impactOfReplacedLog: SetAsideImpact {
         let isOrdinary =
             rebuildCause == .missedCompaction && !context.isDeletionHeld

@@ -9,9 +9,11 @@ internal import ServerCore
 /// then removed the marker, the transaction would stay open in the partition. It would block `read_committed`
 /// consumers, and the producer's next commit marker would commit its aborted records.
 extension Partition {
-    /// True if this replica must sync its log before it acknowledges further records. The value can be true even with
-    /// `flush.before.ack=false`. For example, a topic that has just disabled that setting can still have batches that
-    /// are only in memory, and `kill -9` would lose these batches.
+    /// True if this replica must sync its log before it acknowledges further records.
+    ///
+    /// A sync can be necessary even with `flush.before.ack=false`. For example, just after `flush.before.ack` has
+    /// changed from true to false, the log can still have batches that are only in memory. Without a sync, `kill -9`
+    /// would lose these batches.
     var needsSyncBeforeAck: Bool {
         settings.flushBeforeAck || log.hasUncommittedTail
             || log.hasUnsyncedTransactionMarker
@@ -19,15 +21,20 @@ extension Partition {
                     .flushBeforeAck
     }
 
-    /// Schedules a sync of the log for an unsynced transaction marker, unless a sync is already in flight. When the
-    /// sync in flight ends, `acknowledgeUnsyncedRecords` starts another sync if a marker is still unsynced. Ordinary
-    /// records cause no further sync, because they need no sync with `flush.before.ack=false`.
+    /// Schedules a sync of the log to make a transaction marker durable. With `flush.before.ack=false`, markers need a
+    /// sync, but ordinary records do not.
+    ///
+    /// Does nothing if a sync is already in flight. When that sync ends, `acknowledgeUnsyncedRecords` starts another
+    /// sync if a marker is still unsynced.
     func syncTransactionMarker() {
         if syncState == .idle { replicaManager.groupCommit.add(self) }
     }
 
-    /// In a topic with `flush.before.ack=false`, acknowledges the records that were appended while a sync was running.
-    /// If these records include a transaction marker, this method starts another sync instead.
+    /// Acknowledges the records that were appended while the log's last fsync was running. Call this method when that
+    /// fsync ends. The method has an effect only in a topic with `flush.before.ack=false`.
+    ///
+    /// If the records include a transaction marker, this method starts another fsync instead, because a marker must be
+    /// durable before it is acknowledged.
     func acknowledgeUnsyncedRecords() {
         if !settings.flushBeforeAck, role != .idle { syncIfNeeded() }
     }

@@ -83,9 +83,10 @@ extension Partition {
         }
     }
 
-    /// Requests that the durable log start offset is written to `__remote_log_metadata`
-    /// (docs/design/tiered-storage.md). Returns false until that write has completed, and true if the partition needs
-    /// no such write.
+    /// Starts to write the durable log start offset to `__remote_log_metadata` (docs/design/tiered-storage.md).
+    ///
+    /// - Returns: False while the caller must wait for the write. True if the write has completed or is not needed, or
+    ///   if the metadata topic has lost records and accepts no writes.
     func recordLogStartRemotely() -> Bool {
         replicaManager.remoteLogs?.recordLogStart(of: self) ?? true
     }
@@ -164,9 +165,10 @@ extension Partition {
         guard follower != nil || isWaitingToLead, !areAppendsBlocked, !lifecycle.isTruncating,
             offset > log.logEndOffset
         else { return }
-        // The restart discards the local log. A follower restarts because the next records that it needs exist only in
-        // remote storage. A newly elected leader has no proof that remote storage has the discarded records. It
-        // therefore sets these records aside on disk instead of deleting them (docs/design/tiered-storage.md).
+        // Restarting the log at `offset` discards all local records. A follower does this because the next records that
+        // it needs exist only in remote storage. A newly elected leader, however, has no proof that remote storage has
+        // the discarded records. The leader therefore keeps these records elsewhere on disk instead of deleting them
+        // (docs/design/tiered-storage.md).
         let removal = removalOfWholeLog(
             restartingAt: offset,
             impact: isWaitingToLead ? .possiblyCommitted : impact(ofRestartingAt: offset))

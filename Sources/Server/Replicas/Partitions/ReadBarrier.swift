@@ -69,10 +69,9 @@ extension Partition {
     /// The offset that the high watermark must reach before a consumer's read is served; nil if the read need not wait.
     var readBarrierOffset: Offset? {
         guard let leader else { return nil }
-        // The read must also wait until the high watermark reaches the first offset of the current leader epoch,
-        // because producers may have received acknowledgements for the records of earlier epochs. After a crash, the
-        // high watermark restarts at its checkpointed value. It advances past these records only after the leader has
-        // synced them.
+        // The read must also wait until the high watermark reaches the first offset of the current leader epoch. After
+        // a crash, the high watermark restarts at its checkpointed value, so acknowledged records of earlier epochs can
+        // lie above it. Those records become readable only after the leader has synced them.
         let end = max(uncommittedAckEnd, leader.epochStart)
         return end > highWatermark && leader.commitsWithoutFollowers ? end : nil
     }

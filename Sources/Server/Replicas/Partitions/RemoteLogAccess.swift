@@ -69,10 +69,12 @@ package struct RemoteReadRequest: Sendable {
     package var minOneBatch = true
     /// True if the result must list the aborted transactions.
     package var isReadCommitted = false
-    /// False during the first attempt of a fetch, and true once the fetch has waited for records.
+    /// False while the broker makes its first attempt to serve the Fetch request. True once the request has had to wait
+    /// for records.
     ///
-    /// Only a fetch that has waited may evict cached remote records that no consumer has read yet. The first attempt
-    /// does not evict these records, because the fetch may still get records from its other partitions.
+    /// The value determines whether this read may evict cached remote records that no consumer has read yet. During the
+    /// first attempt, the read must not evict these records, because the request may still get records from its other
+    /// partitions.
     package var hasWaited = true
 
     package init(_ offsets: Range<Offset>, maxBytes: Int) {

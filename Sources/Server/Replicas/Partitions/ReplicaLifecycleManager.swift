@@ -134,9 +134,12 @@ package final class ReplicaLifecycleManager {
         if moveMarkers.contains(where: { $0.key == key && storage.directory($0.target) == nil }) {
             return true
         }
-        // The old log of an undeleted topic may be in an offline directory. Do not wait for that log if this replica is
-        // in the ISR or ELR, or is the last known leader. Such a replica was elected without its log during the
-        // undeletion, so the operator has accepted an empty partition.
+        // If the topic was undeleted, its old log may be in an offline directory, so the replica normally waits for
+        // that log.
+        //
+        // The exception is a replica that is in the ISR or ELR, or is the last known leader. In that case the
+        // undeletion has elected this replica even though its log was unavailable. The operator has thus accepted an
+        // empty partition.
         guard storage.hasOffline, !state.reliesOnData(of: context.nodeID) else { return false }
         return context.image.deletedTopic(key.topicID)?.partitions(on: context.nodeID)
             .contains(key.partition) == true
@@ -314,9 +317,11 @@ package final class ReplicaLifecycleManager {
             partition.directory.markCheckpointsStale(partition.name)
             context.controlPlane?.run { $0.requestCheckpoints() }
         }
-        // If the topic can be undeleted, retain its log with the other logs of deleted topics. The exception is a stray
-        // log while deletions are suspended after a quorum recovery: that log is kept as a stray log. The recovered
-        // metadata may be outdated, so the topic may in fact have been undeleted and have new records.
+        // If the topic can be undeleted, retain the log together with the logs of other deleted topics.
+        //
+        // Skip this step for a stray log while deletions are suspended after a quorum recovery. The recovered metadata
+        // may be outdated: the topic may already have been undeleted and have new records. The code below therefore
+        // keeps the log as a stray log.
         if !(isStray && isHeld), replicaManager.deletedLogListener?.retain(partition) == true {
             return
         }

@@ -29,7 +29,7 @@ package protocol FollowerListener: AnyObject {
 package protocol CorruptionListener: AnyObject {
     /// Called when a read has found corrupt data in `range`.
     func reportCorruption(in key: PartitionKey, _ range: Range<Offset>)
-    /// Called when the log may have missing or corrupt records that can be repaired now.
+    /// Tells the listener to start repairing the missing or corrupt offset ranges of the log, if the log has any.
     func watchDamagedRanges(of key: PartitionKey)
     /// Called after a corrupt range has been marked as unrepaired.
     func watchCorruptRanges(of key: PartitionKey)
@@ -50,11 +50,12 @@ package protocol DeletedLogListener: AnyObject {
     /// Called when the broker removes a replica whose log could not be opened.
     func unreadableLogRemoved(
         _ key: PartitionKey, name: TopicPartition, in directory: LogDirectoryHandle)
-    /// Returns true if the broker must not create an empty log for a new replica yet, because the topic may be
-    /// undeleted and its retained log may still be restored.
+    /// Returns true if the broker must wait before it creates an empty log for a new replica. The replica may belong to
+    /// a deleted topic that a user has restored. In that case, the replica must use the old log that the broker has
+    /// kept since the deletion.
     func defersOpening(_ key: PartitionKey, of topic: Identifier, _ state: PartitionImage) -> Bool
     /// Ends the transactions that were open when the topic was deleted. Called when a replica may have become the
-    /// leader of an undeleted topic.
+    /// leader of a partition whose topic was deleted and then restored.
     func endTransactionsFromBeforeDeletion(in partition: Partition)
 }
 

@@ -117,9 +117,9 @@ extension ReplicaManager {
         context.node.slowReplicas.record { detector in
             detector.record(samples, isSynced: partition.settings.flushBeforeAck)
             guard let own = context.location(of: context.nodeID, in: state) else { return }
-            // Tell the detector which disk holds the leader's replica. The leader acknowledges its own appends without
-            // the network, so only slow disk syncs can delay these acknowledgements. If the leader's replica turns out
-            // to be slow, the detector can therefore name this disk as the cause.
+            // Tell the detector which disk holds the leader's replica, so that the detector can name this disk as the
+            // cause if the replica is slow. The network cannot be the cause, because the latency of the leader's own
+            // replica depends only on its disk syncs.
             detector.slowSyncReported(at: own, path: partition.directory.path)
         }
     }

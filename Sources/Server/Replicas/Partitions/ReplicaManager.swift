@@ -37,7 +37,8 @@ package final class ReplicaManager {
     /// The bytes of records that the current read may still copy into its response.
     var copyAllowance = ReplicaManager.copiedBytesMax
     var tailBatchCache = TailBatchCache()
-    /// The partitions whose latencies the next `checkSlowReplicas` reads. Each partition is listed at most once.
+    /// The partitions whose replication latencies are being measured. The next call of `checkSlowReplicas` reads these
+    /// latencies. Each partition is listed at most once.
     var measuredPartitions: [Partition] = []
     /// The partitions whose settings changed in the metadata update that is being applied.
     var partitionsWithNewSettings: [Partition] = []

@@ -56,8 +56,8 @@ final class ReplicaRebuilder {
     /// Returns true if the replica fetcher may fetch this partition during the rebuild. After a result of false, the
     /// rebuilder notifies the fetcher when it may resume.
     func admitFetch() -> Bool {
-        // Try to start the rebuild first, to find out whether anything prevents it. The follower delays its regular
-        // fetches only if the rebuild is possible.
+        // The follower may postpone its regular fetches to wait for the rebuild, but only if the rebuild can run.
+        // Therefore try to start the rebuild first, which reveals whether anything prevents it.
         startAttemptIfDue()
         let assigned = partition.assigned
         let wanted = min(max(partition.settings.minInSync, 2), assigned.replicas.count)
@@ -118,8 +118,11 @@ final class ReplicaRebuilder {
             && manager.rebuildAttempts < Self.concurrentAttemptsMax
             && manager.descriptors.mayOpenFiles()
         // Only a limited number of rebuilds may run at a time. If this rebuild has waited too long to start, report the
-        // delay. Do not report it if the log only lacks tombstones or markers that the leader's compaction has removed,
-        // because such a follower may join the ISR while it waits.
+        // delay.
+        //
+        // The exception is a follower that has only missed a compaction: its log lacks tombstones or transaction
+        // markers that the leader has already removed. Such a follower may join the ISR while it waits, so the delay is
+        // not reported.
         let delay = mayStart || cause == .missedCompaction ? nil : state.attemptQueued(now: now)
         state.setObstacle(findObstacle(isStarting: true) ?? delay)
         if let obstacle = state.obstacle {
@@ -151,8 +154,8 @@ final class ReplicaRebuilder {
         resumeFetching()
     }
 
-    /// Closes the connection of the current rebuild attempt and frees its slot. Does nothing if the attempt has already
-    /// ended.
+    /// Ends the current attempt to rebuild the log, and closes the attempt's connection. The attempt then no longer
+    /// counts toward the limit on concurrent rebuilds. Does nothing if the attempt has already ended.
     func attemptEnded(failure: LogRebuild.Obstacle? = nil) {
         guard let ended = reader.take() else { return }
         partition.replicaManager.rebuildAttempts -= 1
@@ -172,10 +175,10 @@ final class ReplicaRebuilder {
 
     // MARK: Reading the leader section
 
-    /// Performs the next step of copying the leader's records into the future log. When the step has finished, `future`
-    /// is resumed.
+    /// Performs one step of copying the leader's records into the future replica's log. When this step has finished,
+    /// the next step of `future` is scheduled.
     ///
-    /// - Returns: False if no more records are needed from the leader. In that case, `future` is not resumed.
+    /// - Returns: False if no more records are needed from the leader. In that case, no next step is scheduled.
     func continueLeaderSection(of future: FutureReplica) -> Bool {
         if let obstacle = findObstacle(isStarting: false) {
             fail(obstacle)
@@ -200,9 +203,9 @@ final class ReplicaRebuilder {
             fetch(from: offset, .replacement(copy)) { $0.handleRecords($1, for: future) }
         case .waitForLog: future.scheduleStep(after: Self.pollInterval)
         case .releaseLeader:
-            // The leader retains its tombstones while this follower copies its log. A fetch from the end of the copied
-            // range signals that the copy is complete, so that the leader may remove tombstones again. Ignore the
-            // result of this fetch, because the leader also stops retaining them after a timeout.
+            // The leader does not remove tombstones while this follower copies the leader's log. Fetch from the end of
+            // the copied range to tell the leader that the copy is complete. The result of this fetch does not matter,
+            // because the leader resumes removing tombstones after a timeout anyway.
             fetch(from: copy.end, .replacement(copy)) { _, _ in future.scheduleStep(after: .zero) }
         case .abandon: fail(.failure("the copy has made no progress for several minutes"))
         case .finish: return false
@@ -266,8 +269,9 @@ final class ReplicaRebuilder {
         case .failure(let failure): fail(.failure("the leader returned \(failure.cause)"))
         case .success(let response):
             leaderResponded(highWatermark: response.highWatermark)
-            // A leader that runs Apache Kafka returns only committed records. Fail instead of waiting for the remaining
-            // records, because the leader may need this follower in the ISR in order to commit them.
+            // If the leader runs Apache Kafka, it returns only committed records to this fetch. Fail if the rebuild
+            // needs records that are not committed yet. Waiting might never end, because the leader may need this
+            // follower in the ISR in order to commit these records.
             if response.records.isEmpty, response.highWatermark <= future.log.logEndOffset {
                 return fail(
                     .failure("the leader has not committed the records that the copy needs"))

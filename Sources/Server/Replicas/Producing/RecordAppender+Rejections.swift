@@ -29,8 +29,9 @@ extension RecordAppender {
         for peer in peers {
             peer.runCoalesced { appender in
                 for rejected in batches {
-                    // Store NOT_LEADER_OR_FOLLOWER instead of UNKNOWN_TOPIC_OR_PARTITION. The stored error is used to
-                    // reject the producer's next batch, which happens only if the topic exists by then.
+                    // Store NOT_LEADER_OR_FOLLOWER instead of UNKNOWN_TOPIC_OR_PARTITION. The broker returns the stored
+                    // error for the producer's next batch, but only once the topic exists. UNKNOWN_TOPIC_OR_PARTITION
+                    // would then be wrong.
                     _ = appender.replicaManager.retriableErrors.recordRejection(
                         of: rejected.batch, rejected.key, for: .notLeaderOrFollower, logEnd: .zero,
                         now: appender.context.loop.now)

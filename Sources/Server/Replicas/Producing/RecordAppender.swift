@@ -80,7 +80,8 @@ package final class RecordAppender {
         }
     }
 
-    /// Limits how long delayed Produce responses wait for their records to be committed.
+    /// Makes sure that the delayed Produce responses in `waiters` do not wait forever for the produced records to be
+    /// committed.
     private func limitWait(
         of waiters: [DelayedProduce], on partitions: [Partition], for batch: ShardProduceRequest
     ) {

@@ -178,9 +178,9 @@ package enum OffsetLookup {
             lookupResult.error = replicaManager.missingPartitionResult(of: key).error
             return lookupResult
         }
-        // Only the leader may serve a ListOffsets request from another replica, so pass nil as the reader of such a
-        // request. Fetch requests differ: a follower serves them to a leader that is repairing its log. The follower
-        // must still reject that leader's ListOffsets requests.
+        // If the ListOffsets request comes from another replica, only the leader may serve it. Passing nil instead of
+        // `lookup.reader` enforces this rule. Otherwise the rule for Fetch requests would apply, which lets a follower
+        // serve a leader that is repairing its log.
         let rejection = partition.validateEpochAndRole(
             currentLeaderEpoch: lookup.currentLeaderEpoch,
             to: lookup.reader.isFollower ? nil : lookup.reader)

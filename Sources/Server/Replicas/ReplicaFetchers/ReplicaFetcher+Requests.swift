@@ -24,7 +24,7 @@ extension ReplicaFetcher {
             Int32(clamping: node.memory.replicaFetchBytes / fetcherCount))
     }
 
-    /// The report with which this follower informs the leader of its slow disk, or nil if the disk is healthy. A sync
+    /// The report that tells the leader that this follower's disk is slow, or nil if the disk is healthy. A disk sync
     /// counts as slow if it takes at least half of `replica.slow.threshold.ms`.
     private var slowDiskReport: SlowDiskReport? {
         let monitor = context.node.slowReplicas
@@ -43,11 +43,11 @@ extension ReplicaFetcher {
             confirmation: own.map { .init(latency: $0.latency, reference: $0.reference) })
     }
 
-    /// The report that tells the source broker of this fetcher how fast healthy replicas are, so that the source broker
-    /// can compare its own latency. The report is sent in Fetch requests.
+    /// A report of the latency of healthy replicas. This fetcher sends the report to the leader in its Fetch requests,
+    /// so that the leader can tell whether its own latency is too high.
     ///
-    /// The value is nil unless this broker, as the leader of other partitions, has found the source broker to be a slow
-    /// follower.
+    /// The report exists only if that leader is also a follower of partitions that this broker leads, and this broker
+    /// has found it to be slow there. Otherwise the value is nil.
     private var referenceLatencyReport: ReferenceLatencyReport? {
         let slow = context.node.slowReplicas.current.first { $0.location.broker == leader }
         return slow.map { ReferenceLatencyReport(latency: $0.reference) }

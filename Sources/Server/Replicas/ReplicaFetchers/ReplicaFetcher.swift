@@ -170,10 +170,11 @@ final class ReplicaFetcher {
         }
     }
 
-    /// Reports a stalled log directory to the leader by sending one Fetch request, although syncs are still pending.
-    /// The request repeats the fetch offsets that are already durable, and has a `MaxBytes` of 1. That `MaxBytes` is
-    /// also the signal with which a follower reports a full disk (docs/design/replication.md). The leader reacts to
-    /// this signal by removing the follower's lagging replicas from their ISRs at once.
+    /// Reports a stalled log directory to the leader with one Fetch request. Unlike a normal fetch, this request does
+    /// not wait for the follower's pending syncs. It repeats the fetch offsets that are already durable.
+    ///
+    /// The request has a `MaxBytes` of 1, which is the same signal that a follower uses for a full disk
+    /// (docs/design/replication.md). The leader then removes the follower's lagging replicas from their ISRs at once.
     func reportStall() {
         isStallReportDue = true
         scheduleFetch()

@@ -2,12 +2,11 @@ internal import Model
 internal import Ports
 internal import Synchronization
 
-/// A one-time change notification for an idle partition of a fetch session. A partition is idle when the client has
-/// fetched all of its records.
+/// A watch that notifies a fetch session when an idle partition changes. A partition is idle when the client has
+/// fetched all of its records. The watch fires only once, at the first change of any kind.
 ///
-/// The session's fetches skip the partition until the watch fires, which it does once, on any change. The cost of a
-/// fetch therefore depends on the number of changed partitions and not on the size of the session
-/// (docs/design/replication.md).
+/// Until the watch fires, the session's fetches skip the partition. The cost of a fetch therefore depends on the number
+/// of changed partitions and not on the size of the session (docs/design/replication.md).
 final class IdlePartitionWatch: Sendable {
     let key: FetchKey
     let isFollower: Bool

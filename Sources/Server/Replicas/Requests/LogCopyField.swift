@@ -2,14 +2,15 @@ internal import Bytes
 internal import Model
 internal import Wire
 
-/// A tagged field of a partition in a Fetch request. The field shows that the follower is rebuilding its log by copying
-/// the leader's log up to the offset `end` (decision 0350). Apache Kafka ignores the field.
+/// A tagged field that a follower adds to a partition in a Fetch request while the follower rebuilds its log. To
+/// rebuild the log, the follower copies the leader's log up to the offset `end` (decision 0350). Apache Kafka ignores
+/// the field.
 ///
 /// The field has two effects on the leader:
 ///
 /// - The leader retains its tombstones and transaction markers until the fetch offset reaches `end`.
-/// - The leader also returns uncommitted records below `end`. The follower's copies of these records may be damaged,
-///   and the leader may be unable to commit the records until the follower has replaced these copies.
+/// - The leader also returns uncommitted records below `end`, because these records may be damaged in the follower's
+///   log. In that case, the leader may be unable to commit the records until the follower has fetched them again.
 package struct LogCopyField: Sendable {
     /// The tag number of this tagged field in a Fetch request. The field contains the follower's broker ID (int32),
     /// followed by the offset up to which the follower copies the leader's log (int64).

@@ -25,7 +25,7 @@ package struct UnknownTopicBatch: Sendable {
 
     /// Creates the description of a rejected batch from the batch's `header`.
     ///
-    /// - Parameter id: The topic ID of the request, or nil if the request identifies the topic by `name`.
+    /// - Parameter id: The topic ID in the Produce request, or nil if the request identifies the topic by `name`.
     package init(id: TopicID?, name: Identifier, partition: Int32, header: RecordBatchHeader) {
         key = RetriableErrorTracker.Key(
             topic: id.map { .id($0) } ?? .nameHash(name.hashValue), partition: partition,

@@ -2,18 +2,20 @@ internal import Model
 internal import Ports
 internal import ServerCore
 
-/// The batches of idempotent producers that this broker has recently rejected with a retriable error. Confined to the
-/// partitions' event loop.
+/// The tracker of the batches from idempotent producers that this broker has recently rejected with a retriable error.
+/// Confined to the partitions' event loop.
 ///
 /// A producer has up to five batches in flight. The first batch can fail with a retriable error (unknown topic, not yet
-/// leader, not enough replicas) that clears before the second batch arrives. The second batch then needs a retriable
-/// error too (decision 0490):
+/// leader, not enough replicas), and the cause can disappear before the second batch arrives. The broker must then
+/// reject the second batch with a retriable error too (decision 0490). Otherwise one of two problems occurs:
 ///
-/// - A log that knows the producer finds a sequence gap, for which Kafka returns OUT_OF_ORDER_SEQUENCE_NUMBER.
-///   librdkafka responds by bumping its epoch and renumbering the unacknowledged batches of all partitions, which
-///   duplicates records that a previous leader wrote but could not acknowledge. `recordRejection` replaces that error.
-/// - A log that does not know the producer finds no gap, so Kafka appends the second batch. librdkafka then reports the
-///   first batch as delivered. `followsMissingBatch` recognizes such a second batch.
+/// - If the log has state for the producer, the second batch has a sequence gap, and Kafka returns
+///   OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka then bumps its epoch and renumbers the unacknowledged batches of all
+///   partitions. This duplicates the records that a previous leader wrote but could not acknowledge. To prevent this,
+///   `recordRejection` replaces the error with a retriable error.
+/// - If the log has no state for the producer, Kafka detects no gap and appends the second batch. librdkafka then
+///   wrongly reports the first batch as delivered. To prevent this, `followsMissingBatch` recognizes such a second
+///   batch.
 ///
 /// The tracker affects only a batch whose sequence numbers directly follow the producer's last rejected batch. It never
 /// affects the retry of a rejected batch.
@@ -43,8 +45,8 @@ struct RetriableErrorTracker {
 
     private struct Rejection {
         let reason: ErrorCode
-        /// The end offset of the local log at the time when the broker rejected the producer's batch with the error
-        /// code `reason`.
+        /// The log end offset at the time when the broker rejected the producer's batch. The property `reason` holds
+        /// the error code of that rejection.
         let logEnd: Offset
         /// The producer's last rejected batch. This is either the batch that failed with `reason`, or a later batch
         /// that was already in flight.
@@ -54,9 +56,11 @@ struct RetriableErrorTracker {
 
     /// How long the tracker remembers a rejected batch. The value is librdkafka's request timeout.
     static let lifetime = Duration.seconds(60)
-    /// The maximum number of rejected batches that each of the tables `current` and `previous` remembers. Because there
-    /// are two tables, this limit evicts a batch only after at least this many other batches have been rejected. After
-    /// the eviction, the tracker behaves as if no batch of that producer had been rejected.
+    /// The maximum number of entries in each of the dictionaries `current` and `previous`. An entry holds the last
+    /// rejected batch of one producer on one partition.
+    ///
+    /// When `current` is full, it replaces `previous`. An entry is therefore evicted only after at least this many
+    /// other batches have been rejected. The tracker then forgets that the producer had a rejected batch.
     static let limit = 10_000
 
     private var current: [Key: Rejection] = [:]
@@ -87,12 +91,13 @@ struct RetriableErrorTracker {
         return isSequenceGap ? earlier.reason : reason
     }
 
-    /// Returns true if the producer's previous batch, by sequence number, was rejected and is still missing from the
-    /// log. The leader calls this method if the log has no state for the producer of `batch`.
+    /// Returns true if the batch that the producer sent before `batch` was rejected and is still missing from the log.
+    /// The leader calls this method if the log has no state for the producer.
     ///
-    /// - Parameter epochStart: The offset at which this broker's leadership began. If the log ended below this offset
-    ///   when the previous batch was rejected, another leader may have appended that batch since then. The producer's
-    ///   state may then simply have expired, so the result is false.
+    /// Returns false if another leader may have appended the rejected batch in the meantime. In that case, the
+    /// producer's state may be missing only because it has expired.
+    ///
+    /// - Parameter epochStart: The offset at which this broker's leadership began.
     func followsMissingBatch(_ batch: Batch, _ key: Key, epochStart: Offset, now: Instant) -> Bool {
         rejection(before: batch, key, now: now).map { $0.logEnd >= epochStart } ?? false
     }

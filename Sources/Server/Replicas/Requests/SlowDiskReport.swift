@@ -16,8 +16,8 @@ package struct SlowDiskReport: Equatable {
     private static let pathBytesMax = 512
 
     /// The measurements that confirm that the follower's disk is slow. `latency` is the latency of that disk, and
-    /// `reference` is the latency of healthy replicas. The follower's broker measures both values in the partitions for
-    /// which that broker is the leader.
+    /// `reference` is the latency of healthy replicas. The broker that sends this report is also the leader of other
+    /// partitions, and measures both values in those partitions.
     struct Confirmation: Equatable {
         let latency: Duration
         let reference: Duration

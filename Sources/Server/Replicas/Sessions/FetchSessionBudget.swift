@@ -8,7 +8,8 @@ private import Synchronization
 /// Each event loop reports its own usage. If several loops open sessions at the same time, each loop can exceed a limit
 /// by one request.
 package final class FetchSessionBudget: Sendable {
-    /// The numbers of fetch sessions and cached partitions of either the followers or the consumers.
+    /// The number of fetch sessions, and the number of partitions that these sessions cache. Followers and consumers
+    /// each have a separate `Usage`.
     struct Usage: Equatable, Sendable {
         var sessions = 0
         var partitions = 0

@@ -43,9 +43,11 @@ extension FetchSessionManager {
         return budget.total(ofFollowers: isFollower).sessions < slots
     }
 
-    /// Evicts this loop's unused fetch sessions if the node has no free session slot, separately for followers and
-    /// other clients. Every loop calls this method periodically, because the client that needs a slot may be connected
-    /// to another loop.
+    /// Evicts this event loop's unused fetch sessions if the node has no free session slot. Followers and other clients
+    /// have separate slots, so this method evicts only the kind of session whose slots are all in use.
+    ///
+    /// Every loop calls this method periodically, because the client that needs a slot may be connected to another
+    /// loop.
     package func evictUnusedSessions() {
         for isFollower in [false, true]
         where sessions.count > 0 && !hasFreeSlot(forFollower: isFollower) {

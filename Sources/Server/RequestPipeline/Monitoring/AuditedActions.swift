@@ -262,8 +262,8 @@ package enum AuditedActions {
         return ["\(verb) mirror \(command.mirrorName)" + details.joined()]
     }
 
-    /// Adds the error of a command for a deleted topic or for a cluster mirror to `errors`. The response carries that
-    /// error in a tagged field, and not in a standard error field.
+    /// Adds the error of a Martlet-specific command to `errors`. These commands manage deleted topics or cluster
+    /// mirrors. Their responses carry the error in a tagged field, and not in a standard error field.
     static func collectCommandError(
         of response: some ResponseMessage, into errors: inout ResponseErrors
     ) {

@@ -22,9 +22,10 @@ package struct RepeatedFailureDetector {
         }
     }
 
-    /// The count and the duration of a recurring failure that should be logged now.
+    /// The data for a log message about a request failure that keeps recurring: how often the failure has occurred, and
+    /// for how long.
     package struct Report: Equatable {
-        /// The total number of requests that have failed in this way, counted from the first occurrence.
+        /// The number of requests that have had this failure since the failure first occurred.
         package let count: Int
         package let duration: Duration
     }

@@ -133,7 +133,8 @@ package final class RequestMonitor: Sendable {
         return failure
     }
 
-    /// Records that a consumer has received no records of `partition`, although the log continues beyond `offset`.
+    /// Records that a consumer's fetch from `offset` has returned no records, although the log of `partition` continues
+    /// beyond that offset.
     func consumerWaited(_ request: Request, partition: String, offset: Offset, cause: String) {
         let key = RepeatedFailureDetector.Key(
             api: .fetch, error: .none, resource: "\(partition)@\(offset.rawValue)")
@@ -185,8 +186,8 @@ package final class RequestMonitor: Sendable {
         fields.append("client", request.header.clientID ?? "")
         fields.append("peer", request.peer)
         if let cause = cause() { fields.append("cause", cause) }
-        // The logger limits the rate of these warnings for each combination of API and error. The key of that limit
-        // omits the resource, because one fault often affects many partitions.
+        // The logger has a separate rate limit for each value of `peer`. Pass only the API and the error as that value.
+        // The resource is omitted, because one fault often affects many partitions.
         log.write(.warn, event, peer: "\(key.api) \(key.error)", fields)
     }
 

@@ -16,19 +16,20 @@ internal import Synchronization
 /// A second file reserves space for the batches that the logs still hold in memory (the logs' *tails*). Only the writes
 /// of these batches and the replay of the journal may use that space.
 public final class DiskReserve: Sendable {
-    /// The kinds of writes that may use the reserve, from the least to the most important.
+    /// The kinds of writes that may use the reserved disk space when the disk is full, from the least to the most
+    /// important.
     public enum Purpose: Sendable {
         /// Writes of coordinator state, such as offset commits. These writes may use half of the reserved space.
         case coordinatorState
         /// Writes that make existing records readable or that free disk space. These writes may use three quarters of
         /// the reserved space.
         case recovery
-        /// Writes of the metadata log, of the quorum's votes and during startup. These writes may use all of the
-        /// reserved space.
+        /// Writes to the metadata log, writes that store the quorum's votes, and writes during startup. These writes
+        /// may use all of the reserved space.
         case metadata
 
-        /// The amount of reserved disk space that this kind of write must leave for more important writes. The unit is
-        /// one step, which is the size of the reserve divided by `stepCount`.
+        /// The part of the disk reserve that this kind of write must leave unused for more important writes. The
+        /// reserve is divided into `stepCount` equal steps, and the value is a number of steps.
         fileprivate var keptSteps: Int64 {
             switch self {
             case .coordinatorState: DiskReserve.stepCount / 2
@@ -41,30 +42,30 @@ public final class DiskReserve: Sendable {
     static let name = ".martlet_reserve"
     static let sizeMin: Int64 = 256 << 10
     static let sizeMax: Int64 = 64 << 20
-    /// Determines how much space is reserved on a small disk: the size of the disk divided by this value, but at least
-    /// `sizeMin`.
+    /// On a small disk, the size of the reserve is the disk size divided by this value. The reserve is never smaller
+    /// than `sizeMin`.
     static let diskSizeDivisor: Int64 = 16
     static let stepCount: Int64 = 16
-    /// The disk size divided by this value is the maximum total size of the batches that the logs may hold only in
-    /// memory.
+    /// Limits the record batches that the logs keep in memory and have not written to disk yet. The total size of these
+    /// batches may not exceed the disk size divided by this value.
     static let diskToTailsRatio: Int64 = 64
 
     /// The full size of the disk reserve in bytes. Releasing reserved space does not change this value.
     public let size: Int64
-    /// The limit on the total size of the batches that this directory's logs have not yet written from memory to their
-    /// segment files. A separate file reserves the disk space for these writes.
+    /// The memory budget for record batches that this directory's logs have not written to their segment files yet. The
+    /// disk space for writing these batches later is reserved by a separate placeholder file.
     public let tails: TailBudget
     private let path: String
     private let reservesInodes: Bool
     private let fileSystem: any FileSystem
-    /// The number of equal parts (steps) of the reserve that are still allocated. The lock also serializes the changes
-    /// of the reserve file.
+    /// The reserved disk space is divided into equal parts, called steps. This value is the number of steps that are
+    /// still allocated on disk. The mutex also serializes all changes to the file that reserves the space.
     private let heldSteps: Mutex<Int64>
     /// Called before reserved space is released, so that the owner can stop ordinary writes from using that space.
     private let releasing: @Sendable () -> Void
 
-    /// Computes the size of the disk reserve, and takes over the reserve file that the previous process has left.
-    /// Allocates no disk space.
+    /// Computes how much disk space to reserve, but allocates no space yet. If the previous broker process has left a
+    /// file with reserved space, this instance reuses that file.
     ///
     /// - Parameter tailBytesMax: The maximum total size of the batches that the directory's logs may hold in memory.
     public init(
@@ -111,12 +112,17 @@ public final class DiskReserve: Sendable {
         reservesInodes ? Self.stepCount - heldSteps.withLock { $0 } : 0
     }
 
-    /// Returns the path of the empty file that reserves one inode for a part (step) of the reserve. The steps are
-    /// numbered from 0.
+    /// Returns the path of an empty file that reserves one inode. The disk reserve is divided into `stepCount` equal
+    /// parts, and each part has one such file.
+    ///
+    /// - Parameter step: The index of the part, starting at 0.
     private func inodePath(ofStep step: Int64) -> String { "\(path).\(step)" }
 
-    /// Returns true if writes for `purpose` may proceed on a full disk. Returns false if more of the reserve has been
-    /// released than `purpose` may use, because the released space is then kept for more important writes.
+    /// Returns true if writes for `purpose` may proceed on a full disk.
+    ///
+    /// On a full disk, the broker frees its reserved disk space in steps. Each purpose may use only a certain number of
+    /// these steps. Once the broker has freed more steps, the result is false, because that space is meant for more
+    /// important writes.
     public func admits(_ purpose: Purpose) -> Bool {
         heldSteps.withLock { $0 >= purpose.keptSteps }
     }
@@ -161,8 +167,10 @@ public final class DiskReserve: Sendable {
     }
 
     /// Releases up to a quarter of the reserved disk space before the logs are opened, because opening a log writes
-    /// files. Stops early if the disk has enough space: at least a quarter as many free bytes and free inodes as the
-    /// full reserve holds. Blocks on disk I/O.
+    /// files. Blocks on disk I/O.
+    ///
+    /// The method stops early once the disk has enough free bytes and free inodes. For both, the threshold is a quarter
+    /// of the full reserve.
     public func releaseForOpeningLogs() throws(FileError) {
         let (steps, directory) = (Self.stepCount / 4, PathName.parent(of: path))
         for _ in 0..<steps {

@@ -24,9 +24,9 @@ public final class SetAsideRegistry: Sendable {
     /// The descriptions of each replica's corrupt records whose repair has failed.
     private let corrupt = Mutex<[PartitionKey: [String]]>([:])
     private let changes = Atomic<Int>(0)
-    /// For each online log directory, the value of `changeCount` up to which scan requests have been served. A lower
-    /// value than the current `changeCount` means that the directory's store of removed (set-aside) records must be
-    /// scanned again.
+    /// For each online log directory, the number of `requestScan` calls that the directory's latest scan has covered. A
+    /// scan lists the records that were removed from the logs but kept on disk (set aside). If the number is below
+    /// `changeCount`, the directory needs another scan.
     private let scannedChanges = Mutex<[String: Int]>([:])
     private let held = Mutex<Bool?>(nil)
 
@@ -64,14 +64,14 @@ public final class SetAsideRegistry: Sendable {
     /// Records that a scan of a log directory's set-aside store has completed. That store keeps records that were
     /// removed from the logs.
     ///
-    /// - Parameter changeCount: The number of scan requests (calls of `requestScan`) that this scan has served. Pass a
-    ///   negative value before the first scan, and nil for a directory that is no longer scanned.
+    /// - Parameter changeCount: The number of times that `requestScan` had been called when the scan began. Pass a
+    ///   negative value if the directory has not been scanned yet. Pass nil if the directory needs no further scans.
     public func recordScan(of directory: String, upTo changeCount: Int?) {
         scannedChanges.withLock { $0[directory] = changeCount }
     }
 
-    /// The number of log directories with a pending scan of the set-aside store, which keeps records that were removed
-    /// from the logs. The registry's list of entries may be incomplete for these directories.
+    /// The number of log directories whose set-aside store still has to be scanned. A set-aside store keeps records
+    /// that were removed from the logs. Until the scan completes, this registry may not list everything in that store.
     public var pendingScanCount: Int {
         scannedChanges.withLock { $0.values.count { $0 < changeCount } }
     }
@@ -122,9 +122,13 @@ public final class SetAsideRegistry: Sendable {
     /// (docs/design/replication.md). The health checks read this summary.
     ///
     /// The summary has one line for each kind of data loss (`SetAsideImpact`) that occurs in the store. A line has four
-    /// tab-separated fields: a label for the kind of loss, the number of entries, their size in bytes, and descriptions
-    /// of the oldest entries. The descriptions are separated by a comma and a space. Each description starts with its
-    /// partition and a space.
+    /// tab-separated fields:
+    ///
+    /// 1. A label for the kind of loss.
+    /// 2. The number of entries in the store that have this kind of loss.
+    /// 3. The size of these entries in bytes.
+    /// 4. Descriptions of the oldest entries, separated by a comma and a space. Each description starts with the
+    /// entry's partition and a space.
     ///
     /// The summary can also have lines with these labels:
     ///

@@ -6,12 +6,18 @@ public import Ports
 internal import Synchronization
 internal import Telemetry
 
-/// The node-wide effects of dynamic broker configs (KIP-226), like Kafka's `DynamicBrokerConfig`: the values of config
-/// provider variables, the listeners with their TLS and SASL settings, and the connection limits. Each shard applies
-/// the remaining settings itself. Safe to read from any loop, but only one change may be applied at a time.
+/// The component that applies the dynamic broker configs (KIP-226) that affect the whole node, like Kafka's
+/// `DynamicBrokerConfig`. It manages:
+///
+/// - The values of config provider variables.
+/// - The listeners, with their TLS and SASL settings.
+/// - The connection limits.
+///
+/// Each of the broker's event loops (shards) applies the other dynamic configs itself. Any event loop may read from
+/// this object, but only one change may be applied at a time.
 ///
 /// Listener, TLS and SASL configs are applied together or not at all. If they are invalid, the node logs an error and
-/// keeps the previous listener, TLS and SASL configs, and the other configs still apply. See docs/design/security.md.
+/// keeps their previous values. The other configs still apply. See docs/design/security.md.
 public final class DynamicBrokerConfig: Sendable {
     private struct State {
         var configs = DynamicConfigs()

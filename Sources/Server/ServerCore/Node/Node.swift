@@ -209,8 +209,9 @@ public final class SharedLeaseExpiry: Sendable {
         handoverDeadline.store(lease.handoverDeadline?.nanoseconds ?? 0, ordering: .releasing)
     }
 
-    /// Returns true while the broker waits for a newly elected controller to renew its lease
-    /// (`LeadershipLease.handoverDeadline`).
+    /// Returns true while the broker waits for a newly elected controller to renew the broker's leadership lease
+    /// (`LeadershipLease.handoverDeadline`). The lease is the period in which the broker can assume that it still leads
+    /// its partitions.
     public func awaitsNewController(at now: Instant) -> Bool {
         now.nanoseconds < handoverDeadline.load(ordering: .acquiring)
     }

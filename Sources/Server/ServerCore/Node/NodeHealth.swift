@@ -53,7 +53,8 @@ public final class NodeHealth: Sendable {
     /// The maximum number of unusable logs that `servingProblem` names.
     private static let unusableLogExamplesMax = 3
 
-    /// How long an event loop must stay blocked after the blockage was detected before the node logs it.
+    /// The delay between detecting a blocked event loop and logging it. The node logs nothing if the loop resumes
+    /// within this time.
     private static let blockageConfirmation = Duration.seconds(2)
 
     private let metadataDirectory: String
@@ -103,7 +104,8 @@ public final class NodeHealth: Sendable {
         }
     }
 
-    /// Records that a data loop is responsive. Each data loop calls this method at its start and once a second.
+    /// Records that a data loop (an event loop that serves clients and partitions) is responsive. Each data loop calls
+    /// this method when it starts, and then once a second.
     public func dataLoopRan(_ index: Int, at now: Instant) {
         state.withLock { $0.dataLoopsRan[index] = now }
     }
@@ -126,8 +128,8 @@ public final class NodeHealth: Sendable {
         let description = blockedLoop(longerThan: Self.readyLoopDelayMax, at: now)
         return state.withLock { state in
             let blockage = state.blockage ?? (since: now, isLogged: false)
-            // Wait before logging, because after a pause of the whole process the other loops appear blocked until they
-            // have run again.
+            // Log a blocked event loop only if it stays blocked for a while. After a pause of the whole process, every
+            // event loop appears blocked until it has run again.
             let isDue = !blockage.isLogged && now - blockage.since >= Self.blockageConfirmation
             state.blockage = description.map { _ in (blockage.since, blockage.isLogged || isDue) }
             return isDue ? description : nil
@@ -223,7 +225,9 @@ extension NodeHealth {
     /// Discards the evidence that clients reach this broker, because its advertised address has changed.
     package func forgetClients() { state.withLock { $0.hasServedClient = false } }
 
-    /// Records why this broker could not connect to its own advertised address, or nil if no such failure exists.
+    /// Records the result of this broker's attempt to connect to its own advertised address.
+    ///
+    /// - Parameter failure: The reason why the attempt failed, or nil to clear the recorded failure.
     package func recordOwnAddressProbe(failure: String?) {
         state.withLock { $0.ownAddressFailure = failure }
     }

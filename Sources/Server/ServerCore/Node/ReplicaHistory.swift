@@ -3,9 +3,9 @@ public import Metadata
 public import Model
 internal import Synchronization
 
-/// The past assignments and elections of this broker's replicas. The node collects this history while it replays the
-/// metadata log. The history therefore covers the time during which the node was down, and starts at the node's latest
-/// snapshot or at the latest quorum recovery.
+/// The past assignments and leader elections of this broker's replicas. The node builds this history by replaying the
+/// metadata log, so the history also includes changes that happened while the node was down. The history starts at the
+/// node's latest metadata snapshot or at the latest quorum recovery.
 public final class ReplicaHistory: Sendable {
     private struct Leadership {
         /// The last broker that was the leader.
@@ -17,7 +17,8 @@ public final class ReplicaHistory: Sendable {
 
     /// One value for each existing partition that the replayed metadata has assigned to this broker at some time.
     private let topics = Mutex<[TopicID: [Int32: Leadership]]>([:])
-    /// The topics that had a replica on this broker when the replayed metadata deleted them.
+    /// The deleted topics that had a replica on this broker at the time of their deletion, according to the metadata
+    /// records that this broker has replayed.
     private let deletedTopics = Mutex<Set<TopicID>>([])
     /// The maximum size of `deletedTopics`. Further topic deletions are not recorded. If the broker still has a log of
     /// such an unrecorded topic, it keeps that log as a stray log.
@@ -37,9 +38,9 @@ public final class ReplicaHistory: Sendable {
     public func record(_ records: [MetadataRecord], image: MetadataImage, node: BrokerID) {
         let recovery = image.recoveryOffset
         if recoveryOffset.withLock({ exchange(&$0, with: recovery) }) != recovery {
-            // Discard the history of replica assignments after a recovery of the metadata quorum. The recovered
-            // metadata may lack earlier assignments. A missing assignment then does not mean that the replica was moved
-            // to another broker.
+            // The metadata quorum has gone through a disaster recovery, so discard the history of replica assignments.
+            // The recovered metadata may have lost some assignments. If the history were kept, a lost assignment would
+            // look as if the replica had been moved to another broker.
             topics.withLock { $0 = [:] }
             deletedTopics.withLock { $0 = [] }
         }
@@ -79,7 +80,8 @@ public final class ReplicaHistory: Sendable {
     /// Returns true if the replayed metadata has assigned the partition to this broker at some time.
     public func wasAssigned(_ key: PartitionKey) -> Bool { leadership(of: key) != nil }
 
-    /// Returns true if the replayed metadata has deleted the topic while this broker had one of its replicas.
+    /// Returns true if the replayed metadata log shows that the topic was deleted while this broker had one of the
+    /// topic's replicas.
     public func wasDeleted(_ topic: TopicID) -> Bool {
         deletedTopics.withLock { $0.contains(topic) }
     }
@@ -89,10 +91,13 @@ public final class ReplicaHistory: Sendable {
         leadership(of: key).map { $0.lastUncleanEpoch > epoch } ?? false
     }
 
-    /// Returns true if the partition's current leader is known to have every record that was committed in `epoch`. Two
-    /// conditions must hold: this broker's previous process has shut down cleanly, and the current leader was elected
-    /// cleanly in the leader epoch directly after `epoch`. That leader cannot have lost records in a restart since its
-    /// election, because its restart would have started another leader epoch.
+    /// Returns true if the partition's current leader is known to have every record that was committed in the leader
+    /// epoch `epoch`. All of these conditions must hold:
+    ///
+    /// - This broker's last shutdown was clean.
+    /// - The partition has had no unclean election since `epoch`.
+    /// - The current leader epoch, `current`, is `epoch + 1`. This shows that the leader has not restarted since its
+    ///   election. A restart could have lost records, but would also have increased the leader epoch.
     public func wasHandedOver(
         _ key: PartitionKey, after epoch: LeaderEpoch, in current: LeaderEpoch
     )

@@ -1,11 +1,13 @@
 public import Model
 public import Ports
 
-/// Shares the time of one event loop among requests. Used only on that loop.
+/// A scheduler that divides the time of one event loop into time slices, which the requests share. Used only on that
+/// loop.
 ///
-/// A job is queued here if the current time slice is already used up. The scheduler runs one slice of waiting work in
-/// each event loop iteration, so the loop polls its sockets and fires its timers between slices
-/// (docs/design/requests.md). The queues hold at most one job for each connection and for each request in flight.
+/// If the current time slice is used up, further work for a request is queued here as a job. In each event loop
+/// iteration, the scheduler runs queued jobs for one time slice. Between two slices, the loop can poll its sockets and
+/// fire its timers (docs/design/requests.md). The queues hold at most one job for each connection and for each request
+/// in flight.
 public final class TimeSliceScheduler {
     /// The length of a time slice. A job that has started runs to its end.
     static let sliceMax = Duration.milliseconds(20)

@@ -9,12 +9,14 @@ extension ShardContext {
     private static let leaseWaitMax = Duration.seconds(1)
     private static let leasePollInterval = Duration.milliseconds(20)
 
-    /// Calls `body` with true once the broker knows that its lease from the controller covers the moment of this call.
-    /// Calls `body` with false if the wait times out or `isCancelled` returns true.
+    /// Waits until the broker knows that its lease was valid at the time of this call, and then calls `body` with true.
+    /// The lease is the period in which the broker can assume that the controller has not replaced it as a leader.
+    /// Heartbeats to the controller renew the lease. Calls `body` with false if the wait times out or `isCancelled`
+    /// returns true.
     ///
-    /// The lease may have expired again when `body` runs. That is safe: a successful heartbeat that was sent after this
-    /// call proves that the broker was unfenced at the moment of the call, even if the response arrives late. Raft's
-    /// ReadIndex uses the same argument.
+    /// The lease may have expired again by the time `body` runs. That is safe, because only the time of this call
+    /// matters. If a heartbeat is sent after this call and succeeds, the broker was unfenced at the time of the call,
+    /// even if the response arrives late. Raft's ReadIndex uses the same argument.
     ///
     /// The timeout is longer while the controller responds slowly, and while the active controller changes.
     public func whenLeased(

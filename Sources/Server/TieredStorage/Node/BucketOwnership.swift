@@ -60,8 +60,10 @@ final class BucketOwnership: Sendable {
     /// Returns the current owner of the bucket's key prefix if this broker may try to take over the prefix
     /// automatically. Otherwise returns nil.
     ///
-    /// An automatic takeover is possible only if the owner record in the bucket has the cluster ID and an ownership
-    /// token of this broker's cluster. Even with such a record, the broker needs a takeover in two cases:
+    /// The bucket stores a record that names the owner. An automatic takeover is possible only if that record contains
+    /// the cluster ID and an ownership token of this broker's cluster.
+    ///
+    /// A broker has to take over the prefix from its own cluster in two cases:
     ///
     /// - The record does not list this broker's address.
     /// - This broker cannot prove that it belongs to the original cluster and not to a clone.
@@ -111,11 +113,12 @@ final class BucketOwnership: Sendable {
         return next
     }
 
-    /// Checks that this broker's cluster owns the key prefix in the bucket, by reading the object that names the owner.
-    /// `completion` runs on the loop of `context`, and receives nil if this broker may change the bucket.
+    /// Checks that this broker's cluster owns the key prefix in the bucket. The method reads the bucket's owner object,
+    /// which names the owning cluster. `completion` runs on the loop of `context`, and receives nil if this broker may
+    /// change the bucket.
     ///
-    /// - Parameter mayClaim: Whether to create that object if it is missing. The object is not created if the bucket
-    ///   lacks the segments that this cluster has uploaded.
+    /// - Parameter mayClaim: True to claim the prefix by creating the owner object if that object is missing. If this
+    ///   cluster has uploaded segments before, it claims the prefix only if it finds its segments in the bucket.
     func confirm(
         mayClaim: Bool = true, in context: ShardContext, _ completion: @escaping Completion
     ) {
@@ -205,8 +208,8 @@ final class BucketOwnership: Sendable {
     }
 
     private func compare(_ owner: BucketOwner, in context: ShardContext) -> RemoteLogFailure? {
-        // Read this process's incarnation ID from the metadata image. The image cannot have the ID of an earlier
-        // process, because this code only receives images from after this process registered.
+        // Read this process's incarnation ID from the metadata image. This method runs only with images that already
+        // contain this process's broker registration, so the ID cannot belong to an earlier process.
         let identity = BucketOwner.BrokerIdentity(
             incarnation: context.image.broker(context.nodeID)?.incarnationID.description ?? "",
             location: location)
@@ -251,8 +254,8 @@ extension ShardContext {
         brokerSettings.flag(BucketOwner.automaticTakeOverConfigName)
     }
 
-    /// The random tokens in the cluster metadata that prove this cluster's ownership of the bucket, with the newest
-    /// token last. Unlike `brokerSettings`, this property ignores `server.properties`.
+    /// The random tokens that prove that this cluster owns the bucket, oldest first. The tokens are read only from the
+    /// cluster metadata. Unlike `brokerSettings`, this property does not read `server.properties`.
     var ownerTokens: [String] {
         (image.config(BucketOwner.tokensConfigName, of: ConfigResource(.broker, "")) ?? "")
             .split(separator: ",").map(String.init)

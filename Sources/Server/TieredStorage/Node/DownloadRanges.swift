@@ -7,11 +7,12 @@ struct DownloadRanges: Hashable {
     private let sizes: [Int]
     private let segmentSize: Int
 
-    /// - Parameters:
-    ///   - preferredSizes: The smallest and the largest download size in bytes. A download is never smaller than one
-    ///     chunk.
-    ///   - chunkSize: The size in bytes of a compressed or encrypted chunk, which cannot be split, or 1 for a plain
-    ///     segment.
+    /// Creates the download ranges for a segment of `segmentSize` bytes.
+    ///
+    /// - Parameter preferredSizes: The smallest and the largest download size in bytes. A download is never smaller
+    ///   than one chunk.
+    /// - Parameter chunkSize: The size in bytes of the chunks in which a compressed or encrypted segment is stored. A
+    ///   download cannot split a chunk. Pass 1 for a segment that is neither compressed nor encrypted.
     init(segmentSize: Int, preferredSizes: ClosedRange<Int>, chunkSize: Int) {
         var sizes = [max(preferredSizes.lowerBound / chunkSize, 1) * chunkSize]
         while sizes[0] * 2 <= preferredSizes.upperBound { sizes.insert(sizes[0] * 2, at: 0) }
@@ -25,20 +26,22 @@ struct DownloadRanges: Hashable {
         return start..<min(start + size, segmentSize)
     }
 
-    /// Returns all byte ranges in which the segment's byte at `position` can be downloaded. There is one range for each
-    /// download size, and the largest range comes first.
+    /// Returns all download ranges that contain the segment's byte at `position`, with the largest range first. A
+    /// segment can be downloaded in ranges of several fixed sizes (`sizes`), and the result has one range of each size.
     func ranges(containing position: Int) -> [Range<Int>] {
         sizes.map { range(containing: position, size: $0) }
     }
 
-    /// For each download range that contains `position`, returns the part from `position` to the end of that range.
+    /// Returns one byte range for each size in which the segment can be downloaded (`sizes`). Each range starts at
+    /// `position`, and ends where the download of that size that contains `position` would end.
     func ends(from position: Int) -> [Range<Int>] {
         guard position < segmentSize else { return [] }
         return ranges(containing: position).map { position..<$0.upperBound }
     }
 
-    /// Returns the range to download for a reader at `position`. The range starts less than `smallestSize` bytes before
-    /// that position. The range is larger than `sizeLimit` only if even `smallestSize` exceeds that limit.
+    /// Returns the byte range of the segment to download for a reader at `position`. The range starts at `position`,
+    /// rounded down to a multiple of `smallestSize`. The size of the range is at most `sizeLimit` or `smallestSize`,
+    /// whichever is larger.
     func download(at position: Int, sizeLimit: Int) -> Range<Int> {
         let start = position / smallestSize * smallestSize
         let size = sizes.first { $0 <= sizeLimit && start % $0 == 0 } ?? smallestSize

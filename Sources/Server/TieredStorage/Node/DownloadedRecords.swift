@@ -2,10 +2,11 @@ internal import Bytes
 internal import Model
 internal import Records
 
-/// A downloaded range of a remote segment, prepared so that an event loop can send it without reading its bytes.
+/// A downloaded byte range of a remote segment, ready to be sent to consumers.
 ///
-/// The download thread verifies the checksums and copies the range into small buffers. A response then refers to these
-/// buffers instead of keeping the whole download in memory (docs/design/tiered-storage.md).
+/// The download thread verifies the checksums, so that the event loop need not read the bytes. That thread also copies
+/// the range into small buffers. A response refers to only the buffers that it needs, and therefore does not keep the
+/// whole download in memory (docs/design/tiered-storage.md).
 struct DownloadedRecords: Sendable {
     private struct Piece: Sendable {
         let positions: Range<Int>

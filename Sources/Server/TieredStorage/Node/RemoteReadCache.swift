@@ -16,12 +16,14 @@ final class ReadWaiter: Sendable {
 /// The cache of the parts of remote segments that a broker has downloaded or is downloading: segment manifests, indexes
 /// and blocks of records (docs/design/tiered-storage.md).
 ///
-/// A download reserves its memory before it starts, so the cache size also limits the memory of all remote reads. The
-/// least recently used entries are evicted first. A new entry cannot be evicted until it has been read or
-/// `protectionTime` has passed. Concurrent readers therefore do not evict each other's blocks before using them.
+/// A download reserves its memory before it starts, so the cache size also limits the memory of all remote reads.
 ///
-/// The records of an entry are *unread* until a reader has read to the end of the entry. Unread records are evicted
-/// only for a fetch that has already waited for records, and only if no other entry can be evicted.
+/// The least recently used entries are evicted first, with two restrictions:
+///
+/// - A new entry cannot be evicted until it has been read or `protectionTime` has passed. Concurrent readers therefore
+///   do not evict each other's blocks before using them.
+/// - A block of records counts as *unread* until a reader has reached its end. The cache evicts an unread block only if
+///   no other entry can be evicted, and only to make room for a fetch that has already had to wait.
 final class RemoteReadCache: Sendable {
     enum Part: Hashable, Sendable {
         case manifest
@@ -106,8 +108,8 @@ final class RemoteReadCache: Sendable {
             store(entry, for: key)
         }
 
-        /// Marks the cached records that no reader has requested for `abandonmentTime` as read, so that they can be
-        /// evicted.
+        /// Allows the cache to evict unread records that no reader has requested for `abandonmentTime`. The cache
+        /// evicts read records before unread records, so this method marks the abandoned records as read.
         mutating func releaseAbandonedRecords(now: Instant) {
             guard nextSweep <= now else { return }
             nextSweep = now + protectionTime
@@ -121,10 +123,11 @@ final class RemoteReadCache: Sendable {
             if case .success? = entries[key]?.result { entries[key]?.protectedUntil = time }
         }
 
-        /// Evicts cache entries until at most `target` bytes are in use, or until no more entries may be evicted. An
-        /// entry may not be evicted before its `protectedUntil` time. Entries whose records have all been read are
-        /// evicted first, and then the entries with unread records. Within each group, the least recently used entry is
-        /// evicted first.
+        /// Evicts cache entries until at most `target` bytes are in use, or until no evictable entry remains. An entry
+        /// is not evictable before its `protectedUntil` time.
+        ///
+        /// The method first evicts the entries whose records have all been read, and then the entries with unread
+        /// records. Both kinds of entry are evicted in least recently used order.
         mutating func evict(
             downTo target: Int, except kept: [Key] = [], keepsUnread: Bool = false, now: Instant
         ) {
@@ -143,8 +146,8 @@ final class RemoteReadCache: Sendable {
     }
 
     private static let protectionTime = Duration.seconds(2)
-    /// The time after which unread records are assumed to have no reader. The value is the default of a consumer's
-    /// `max.poll.interval.ms`.
+    /// If downloaded records are still unread, and no consumer has requested them for this long, the cache assumes that
+    /// their consumer is gone. The value is the default of a consumer's `max.poll.interval.ms`.
     private static let abandonmentTime = Duration.minutes(5)
     private static let failureTime = Duration.milliseconds(500)
     /// The minimum number of bytes that each entry is charged. This minimum limits the number of entries.
@@ -153,16 +156,16 @@ final class RemoteReadCache: Sendable {
     /// exceeds the memory limit. A single reader can therefore always make progress.
     private static let entriesMin = 8
 
-    /// The limit on read-ahead. The broker downloads at most one byte in advance for every
-    /// `deliveredBytesPerUnreadByte` bytes that the consumer has already received.
+    /// The divisor that limits read-ahead. The broker reads ahead by at most the number of bytes that the consumer has
+    /// already received, divided by this value.
     static let deliveredBytesPerUnreadByte = 5
 
     let bytesMax: Int
     /// The preferred size in bytes of a block. A block is the largest download that a cache miss can start.
     let blockBytes: Int
-    /// The pool of the buffers that hold downloaded records. Its limits are chosen for a cache of the default size:
-    /// `buffersMax` covers all buffers of such a cache, and `freeBuffersMax` covers the buffers that one eviction
-    /// frees.
+    /// The pool of the buffers that hold downloaded records. The pool's limits assume the default cache size.
+    /// `buffersMax` is large enough for a full cache, and `freeBuffersMax` is large enough for the buffers that one
+    /// eviction frees.
     let piecePool = BufferPool(buffersMax: 640, freeBuffersMax: 64)
     private let queuedLoadsMax: Int
     private let gauge: Gauge
@@ -182,8 +185,10 @@ final class RemoteReadCache: Sendable {
     /// The preferred minimum size of a download from remote storage, in bytes.
     var downloadBytesMin: Int { min(blockBytes, max(blockBytes / 32, Self.entryBytesMin)) }
 
-    /// Returns the preferred size in bytes of a download after a cache miss. The size shrinks as unread records fill
-    /// the cache: it halves at 25 %, and halves again at 50 % and at 75 %. Smaller downloads let several hundred
+    /// Returns the preferred size in bytes of a download after a cache miss.
+    ///
+    /// The size depends on how much of the cache holds records that were downloaded but not read yet. The size halves
+    /// when that share reaches 25 %, and halves again at 50 % and at 75 %. Smaller downloads let several hundred
     /// readers share the cache.
     func downloadBytes(now: Instant) -> Int {
         blockBytes >> (unreadBytes(now: now) / (bytesMax / 4))
@@ -194,9 +199,9 @@ final class RemoteReadCache: Sendable {
 
     /// Returns the number of bytes to download ahead of a reader that has read `sequentialBytes` without a seek.
     ///
-    /// The result is at most a fifth of `sequentialBytes`, which limits the wasted downloads if the reader stops. The
-    /// result is also at most half the cache size minus the bytes that are cached but not read yet. Over time,
-    /// concurrent readers therefore get equal shares of half the cache.
+    /// The result is at most a fifth of `sequentialBytes`, which limits the wasted downloads if the reader stops. In
+    /// addition, the result and the unread bytes in the cache together may fill at most half of the cache. Over time,
+    /// concurrent readers get equal shares of that half.
     func readAheadBytes(after sequentialBytes: Int, now: Instant) -> Int {
         min(
             sequentialBytes / Self.deliveredBytesPerUnreadByte,
@@ -252,8 +257,9 @@ final class RemoteReadCache: Sendable {
         state.withLock { $0.entries[key]?.hasFailed == false }
     }
 
-    /// Returns the first of the byte ranges `ranges` of a segment that is cached or being downloaded. If there is no
-    /// such range, returns the first range whose download has recently failed, or nil.
+    /// Searches the cache for the given byte ranges of a segment. Returns the first range that is cached or being
+    /// downloaded. If there is no such range, returns the first range whose download has recently failed. Otherwise
+    /// returns nil.
     func firstEntry(among ranges: [Range<Int>], of segment: UUID, now: Instant) -> Range<Int>? {
         state.withLock { state in
             var failed: Range<Int>?

@@ -8,11 +8,12 @@ internal import ServerCore
 internal import Telemetry
 
 /// Deletes the remote segments of topics that were deleted and can no longer be undeleted
-/// (docs/design/tiered-storage.md).
+/// (docs/design/tiered-storage.md). Any broker can delete the segments, so the cleanup does not depend on the topic's
+/// former leaders.
 ///
-/// Any broker can delete the segments, so the cleanup does not depend on the topic's former leaders. The broker must
-/// have seen the deletion of the topic, or find the topic's ID in `DeletedTieredTopics`. Otherwise the broker keeps the
-/// segments of a topic that the cluster metadata lacks, because that metadata may be incomplete.
+/// A broker deletes the segments only if it has seen the topic's deletion, or if `DeletedTieredTopics` lists the
+/// topic's ID. It is not enough that the topic is missing from the cluster metadata, because that metadata may be
+/// incomplete.
 final class DeletedTopicCleaner {
     /// The number of task intervals that a broker waits for each live broker with a lower ID. The broker with the
     /// lowest ID therefore deletes the segments, and the other brokers take over only if segments remain.

@@ -7,43 +7,47 @@ internal import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// The periodic task that checks that this cluster owns its key prefix in the bucket, and renews the random token that
-/// proves the ownership (docs/design/tiered-storage.md). Confined to the event loop of the first shard.
+/// The periodic task that checks that this cluster owns its key prefix in the bucket (docs/design/tiered-storage.md).
+/// The task also renews the random token that proves the ownership. Confined to the event loop of the first shard.
 ///
-/// A renewal takes two runs of the task. The first run adds a new token to the cluster metadata. The second run writes
-/// the token to the bucket, by which time the other brokers have received the token.
+/// A renewal takes two runs of the task. The first run adds a new token to the cluster metadata, so that the other
+/// brokers receive the token. The second run writes the token to the bucket.
 ///
-/// A clone of the cluster must never fence the original cluster while the original is running. A broker therefore
-/// renews the token only if it is *confirmed*, which means that it is known not to belong to a clone. A confirmed
-/// broker also confirms the other brokers of its cluster.
+/// A clone is a cluster that runs on copies of the original cluster's disks. A clone must never lock the running
+/// original out of the bucket. A broker therefore renews the token only if the bucket lists that broker as a member of
+/// the original cluster. A listed broker adds the other brokers of its cluster to the list.
 ///
-/// An unconfirmed broker can only write a request to take over the prefix to the bucket. A confirmed broker rejects
-/// such requests.
+/// A broker that is not listed can only ask to take over the prefix. It stores that request in the bucket, and any
+/// listed broker that is running rejects the request.
 final class OwnerTokenRenewer {
-    /// An ownership token that was added to the cluster metadata, but is not yet in the bucket's owner object.
+    /// A new random token with which the cluster proves that it owns its key prefix in the bucket. The token has been
+    /// added to the cluster metadata, but has not been written to the bucket yet.
     private struct IssuedToken {
         let token: String
-        /// The broker's offset in the metadata log just before it added `token` to the cluster metadata.
+        /// The offset that the broker had reached in the metadata log just before it added this ownership token to the
+        /// cluster metadata.
         let offset: Offset
         /// The contents of the owner object at the time when the broker issued `token`. The owner object is the object
         /// in the bucket that names the cluster that owns the key prefix.
         let owner: BucketOwner
     }
 
-    /// The delay before a broker renews the ownership token, counted in runs of this periodic task. The broker waits
-    /// this many runs for each active broker that has a lower ID. As a result, usually only one broker renews the
-    /// token.
+    /// The number of runs that this periodic task skips for each active broker with a lower ID, before it renews the
+    /// token that proves ownership of the bucket's key prefix. Because each broker has a different delay, usually only
+    /// one broker renews the token.
     private static let runsPerRank = 3
 
     private let service: RemoteLogService
     private let context: ShardContext
-    /// The metadata offset at which this broker last saw a topic's configs change. The initial value is the metadata
-    /// offset at the broker's startup.
+    /// The metadata offset at which this broker last saw a topic's configs change. Until the first change, the value is
+    /// the metadata offset at the broker's startup.
     ///
-    /// The ownership token, which proves that this cluster owns its key prefix in the bucket, must be renewed if it was
-    /// issued before this offset.
+    /// The cluster proves that it owns its remote segments with a random token that it stores in the bucket. The
+    /// cluster must renew that token after a broker has started or a topic's configs have changed. A token that was
+    /// issued before this offset is therefore due for renewal.
     private var changeOffset: Offset?
-    /// The ownership token that the next run of this task writes to the bucket's owner object, or nil.
+    /// The new token that the next run of this task writes to the bucket, or nil if no renewal is in progress. The
+    /// token proves that this cluster owns its key prefix in the bucket.
     private var renewal: IssuedToken?
     /// The number of consecutive periodic checks that found the ownership token due for renewal. The token proves that
     /// this cluster owns its key prefix in the bucket.
@@ -59,10 +63,11 @@ final class OwnerTokenRenewer {
         if changeOffset == nil || delta.configs.elements.contains(where: { $0.kind == .topic }) {
             changeOffset = context.image.position.lastOffset
         }
-        // An object in the bucket names the cluster that owns the remote segments, and lists that cluster's broker
-        // processes. This list distinguishes the original cluster from a clone. When a broker restarts, add its new
-        // process to the list immediately. Otherwise a rolling restart could move all brokers to other machines before
-        // the next update, and no broker could prove that it belongs to the original cluster.
+        // An object in the bucket lists the broker processes of the cluster that owns the remote segments. A broker
+        // uses this list to prove that it belongs to that cluster and not to a clone.
+        //
+        // Update the list as soon as a broker restarts. Otherwise a rolling restart onto other machines could replace
+        // all listed processes, and no broker could give that proof.
         let hasNewProcess = delta.brokers.elements.contains {
             delta.before.broker($0)?.incarnationID != context.image.broker($0)?.incarnationID
         }
@@ -77,8 +82,8 @@ final class OwnerTokenRenewer {
         // do not create that object yet. The first upload creates it.
         ownership.confirm(mayClaim: !service.metadata.partitions.isEmpty, in: context) {
             [self] failure in
-            // Try to take over the key prefix only if the owner object was just read. After a failed read, the cached
-            // ownership state is outdated.
+            // Try to become the owner of the key prefix only if the current owner was just read from the bucket. If
+            // that read has failed, the cached owner is outdated.
             if renewsToken, failure == nil || failure?.cause == .foreignBucket,
                 let owner = ownership.claimableOwner(in: context)
             {

@@ -37,7 +37,8 @@ package final class RemoteLogManager: RemoteLogAccess {
     private var iterationBytes = 0
     /// True while the broker reads the partitions of one Fetch request, between `beginFetch` and `endFetch`.
     private var isInFetch = false
-    /// The downloads of the current fetch, or nil until that fetch has a remote read.
+    /// The downloads for the Fetch request that the broker is currently handling. The value is nil until that request
+    /// reads from remote storage.
     private var fetchDownloads: FetchDownloads?
     private var hasStarted = false
 
@@ -225,8 +226,8 @@ package final class RemoteLogManager: RemoteLogAccess {
     }
 
     package func status(of partition: Partition) -> RemoteLogStatus? {
-        // Also report a status if the topic has tiered storage disabled but still has remote records. A cluster keeps
-        // such records if it does not own the bucket.
+        // Also report a status if the topic has tiered storage disabled but still has remote records. That happens if
+        // this cluster does not own the bucket, because the cluster then does not delete the remote records.
         let isHeld = partition.log.remoteStartOffset != nil && service.ownership.denial != nil
         guard partition.settings.tiering != nil || isHeld,
             partition.role == .leader || partition.isWaitingToLead

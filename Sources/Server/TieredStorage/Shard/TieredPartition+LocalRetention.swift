@@ -8,9 +8,9 @@ internal import Replicas
 internal import Replication
 internal import ServerCore
 
-/// Deletes the local segments that have been uploaded. A replica first downloads the remote copies, and compares them
-/// with the local segments. The replica performs this comparison even if its disk is full
-/// (docs/design/tiered-storage.md).
+/// Deletes the local segments that have been uploaded to tiered storage. Before a replica deletes a segment, it
+/// downloads the remote copy and compares that copy with the local segment. The replica performs this comparison even
+/// if its disk is full (docs/design/tiered-storage.md).
 extension TieredPartition {
     /// On a disk that is low on space, each run of local retention tries to free a fraction of the local log. That
     /// fraction is 1 divided by this number.
@@ -19,9 +19,10 @@ extension TieredPartition {
     func applyLocalRetention() {
         guard let tiering = settingsForLocalRetention() else { return }
         do throws(LogError) {
-            // Durably mark the log as tiered before any segment is deleted. After a restart, this mark shows that the
-            // log may start before its first local segment. A marked log therefore persists its log start offset when
-            // `retention.ms` or `retention.bytes` deletes local segments.
+            // Durably mark the log as tiered before any segment is deleted. The mark tells recovery that older records
+            // may be in tiered storage, so recovery does not advance the log start offset to the first local segment.
+            // For this reason, a marked log must persist its log start offset when `retention.ms` or `retention.bytes`
+            // deletes local segments.
             if partition.log.isOnDisk { try partition.log.markTiered() }
             // This call deletes nothing, because no segment is below offset zero. The call only rolls the active
             // segment if that segment has expired.
@@ -65,8 +66,10 @@ extension TieredPartition {
         }
     }
 
-    /// Returns the end offset of the uploaded segments that exceed the local retention, or nil if there are none. On a
-    /// disk that is low on space, the oldest uploaded segments are included regardless of the local retention.
+    /// Returns the offset below which local segments are due for deletion, or nil if no segment is due.
+    ///
+    /// A segment is due if it has been uploaded and exceeds the local retention time or size. If the disk is low on
+    /// space, the oldest uploaded segments are due even if they are within the local retention.
     private func endOfDueSegments(_ tiering: TieringConfiguration) -> Offset? {
         let (log, uploadedEnd) = (partition.log, remoteLog().uploadedEnd)
         var excess = log.size - (tiering.localRetentionBytes ?? .max)

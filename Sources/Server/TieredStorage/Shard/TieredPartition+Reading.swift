@@ -29,8 +29,9 @@ struct ScannedAborts {
 
     init(at offset: Offset) { offsets = offset..<offset }
 
-    /// Extends the scanned offset range by `next`, and adds the aborted transactions whose markers are in `next`. Does
-    /// nothing if `next` is not adjacent to the range, or if the total would exceed `transactionsMax`.
+    /// Extends `offsets` by the range `next`, and stores the transactions in `added` whose abort markers are in `next`.
+    /// Does nothing if `next` does not start at the end of `offsets`, or if the number of transactions could exceed
+    /// `transactionsMax`.
     mutating func extend(by next: Range<Offset>, _ added: [AbortedTransaction]) {
         guard next.lowerBound == offsets.upperBound,
             transactions.count + added.count <= Self.transactionsMax
@@ -83,8 +84,9 @@ extension TieredPartition {
         }
     }
 
-    /// Includes this partition in the download budget of a fetch. The budget limits the bytes that are downloaded ahead
-    /// of the consumer, and grows with the bytes that the consumer has already read.
+    /// Raises a fetch's download limit according to the bytes that the consumer has already read from this partition.
+    /// The limit (in `downloads`) restricts how many bytes the broker downloads from tiered storage ahead of the
+    /// consumer.
     ///
     /// - Parameter offset: The offset at which the partition's next read starts.
     private func addReader(at offset: Offset, to downloads: FetchDownloads) {
@@ -206,7 +208,8 @@ extension TieredPartition {
     /// Returns a download request for the byte range `positions` of the segment.
     ///
     /// - Parameter missingFrom: The position of the first byte that the reader needs and that is not in the cache.
-    /// - Parameter offset: The reader's fetch offset, which identifies the reader.
+    /// - Parameter offset: The reader's fetch offset. The partition stores each reader's state in `cursors`, with this
+    ///   offset as the key.
     private func miss(
         of positions: Range<Int>, from missingFrom: Int, in segment: CachedSegment,
         at offset: Offset
@@ -258,11 +261,12 @@ extension TieredPartition {
         return records
     }
 
-    /// Returns the cursor of the reader that requests `offset`, or nil if the reader is new or has changed its
+    /// Returns the remembered position in a remote segment from which a fetch at `offset` can continue. Returns nil if
+    /// the fetch does not continue an earlier read, for example because the consumer is new or has changed its
     /// position.
     ///
-    /// If a fetch response exceeds its size limit, the broker omits some of the batches that were read. The reader then
-    /// requests an offset inside the range of `latestRead`.
+    /// `offset` may also lie inside the range that the latest read has returned (`latestRead`). That happens if the
+    /// broker has omitted some of these batches to keep the fetch response within its size limit.
     private func knownCursor(for offset: Offset) -> SegmentCursor? {
         if let known = cursors[offset] { return known }
         guard let latestRead, latestRead.offsets.contains(offset),
@@ -400,8 +404,10 @@ extension TieredPartition {
         return found + local
     }
 
-    /// Returns a range of remote offsets that starts at `offset`, together with all aborted transactions whose abort
-    /// markers are in that range. The list may also contain other aborted transactions.
+    /// Looks up aborted transactions in tiered storage, starting at `offset`.
+    ///
+    /// - Returns: The offset range that the lookup has covered, and a list of aborted transactions. The list includes
+    ///   every transaction whose abort marker is in that range, and may include further transactions.
     private func abortMarkers(from offset: Offset, in remote: RemoteLog) throws(ReadInterruption)
         -> (offsets: Range<Offset>, transactions: [AbortedTransaction])
     {

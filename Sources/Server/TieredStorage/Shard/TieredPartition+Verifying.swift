@@ -91,8 +91,8 @@ extension TieredPartition {
                 [condition.change(of: segment.id)], of: name, in: context, then: then)
         }
         guard role != .leader else { return append(nil) }
-        // A follower whose settings name a wrong bucket would report every segment as missing, so a follower first
-        // confirms that its cluster owns the bucket.
+        // A follower first confirms that its cluster owns the bucket. Otherwise, a follower that is configured with the
+        // wrong bucket would report every segment as missing.
         service.ownership.confirm(mayClaim: false, in: context, append)
     }
 

@@ -50,8 +50,8 @@ final class TieredPartition {
     var reloading = Activity()
     /// The state of the task that verifies the remote copies of local segments before these local segments are deleted.
     var confirming = Activity()
-    /// The state of the task that verifies the remote segments on which a read has failed, or that are recorded as
-    /// damaged.
+    /// The state of the task that verifies suspect remote segments. A segment is suspect if a read of the segment has
+    /// failed, or if the segment is recorded as damaged.
     var verifyingSuspects = Activity()
     /// True once this replica, after its election as leader, has searched the bucket for segments that the remote log
     /// metadata lacks.
@@ -75,8 +75,8 @@ final class TieredPartition {
     var wakeTime = Instant.distantFuture
     /// The positions at which recent reads stopped, keyed by the offset that each reader will request next.
     var cursors: [Offset: SegmentCursor] = [:]
-    /// The offsets that the latest remote read has returned, and the position in the remote segment at which that read
-    /// started.
+    /// The offset range that the latest read from tiered storage has returned, and the position in the remote segment
+    /// at which that read started.
     var latestRead: (offsets: Range<Offset>, start: SegmentCursor)?
     /// The searches for aborted transactions that a download has interrupted, keyed by the offsets of their reads.
     var abortSearches: [Range<Offset>: AbortedTransactionSearch] = [:]

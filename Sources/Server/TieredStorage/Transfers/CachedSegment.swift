@@ -49,9 +49,11 @@ struct CachedSegment {
     private let loop: any EventLoop
     /// The reader to wake after a download, or nil if the segment is only read ahead.
     var waiter: ReadWaiter?
-    /// False during the first attempt to serve a Fetch request, and true once the request has had to wait for records
-    /// (`RemoteReadRequest.hasWaited`). During the first attempt, this reader must not evict cached records that no
-    /// consumer has read yet, because the request may still get records from its other partitions.
+    /// True if the Fetch request that this reader serves has already waited for records
+    /// (`RemoteReadRequest.hasWaited`).
+    ///
+    /// Only such a request may start a download that evicts unread records from the cache. A request that has not
+    /// waited yet may still get records from its other partitions.
     var hasWaited = true
     /// The number of bytes of the segment's records that this instance has started to download.
     private(set) var requestedBytes = 0
@@ -167,7 +169,8 @@ struct CachedSegment {
         return found.records
     }
 
-    /// Adds the cache entries that contain `positions` to `sources`. Throws `notCached` if an entry is missing.
+    /// Looks up the cache entries that contain the byte range `positions` of the segment, and keeps them in `sources`
+    /// for this reader. Throws `notCached` if an entry is missing.
     mutating func load(_ positions: Range<Int>) throws(ReadInterruption) {
         try load(positions, downloadBytes: nil)
     }
@@ -214,9 +217,11 @@ struct CachedSegment {
         if let interruption { throw interruption }
     }
 
-    /// Throws if the cache has too little free memory for `needed`, the compressed or encrypted chunks that the read
-    /// requires. Before throwing, this method frees memory for other partitions: it drops the bytes before `positions`
-    /// from the cache entry that is being read.
+    /// Throws if the cache has too little free memory for a read. Before it throws, the method frees memory for other
+    /// partitions: it shrinks the cache entry that is being read, so that the entry starts where the read starts.
+    ///
+    /// - Parameter needed: The compressed or encrypted chunks that the read requires.
+    /// - Parameter positions: The byte range of the segment to read.
     private func requireAdmission(
         of needed: [(key: RemoteReadCache.Key, size: Int)], toRead positions: Range<Int>
     ) throws(ReadInterruption) {

@@ -6,13 +6,14 @@ internal import RemoteStorage
 internal import Replicas
 internal import ServerCore
 
-/// One of the two steps that delete remote segments of one partition (docs/design/tiered-storage.md). Any broker can
-/// repeat a step.
+/// One step in the deletion of a partition's remote segments (docs/design/tiered-storage.md). A deletion has two steps,
+/// and any broker can repeat either step.
 ///
-/// The first step writes the start of the deletion to the remote log metadata. It then stores an empty object (the
-/// deletion mark) beside each segment in the bucket, and writes the start of a grace period to the metadata. The second
-/// step runs after the grace period. It removes the segments' objects from the bucket, and writes the end of the
-/// deletion to the metadata.
+/// The first step records in the remote log metadata that the deletion has started. It then stores an empty marker
+/// object beside each segment in the bucket, and records in the metadata that a grace period has begun.
+///
+/// The second step runs after the grace period. It removes the segments' objects from the bucket, and records in the
+/// metadata that the deletion has finished.
 struct SegmentDeletion {
     /// The number of segments that share one append to the metadata topic.
     private static let segmentsMax = 32
@@ -39,8 +40,10 @@ struct SegmentDeletion {
         return due.filter { !list.isInGracePeriod($0, of: delay, at: now) }
     }
 
-    /// Prepares the next deletion step for at most `segmentsMax` of the segments in `due`. The caller must omit the
-    /// segments that are marked as deleted and whose grace period has not ended yet.
+    /// Prepares one step of the deletion of at most `segmentsMax` of the segments in `due`. The first step marks
+    /// segments as deleted. After a grace period, the second step removes their objects from the bucket.
+    ///
+    /// `due` must not contain a segment that is still in its grace period.
     init(
         _ due: [RemoteSegmentMetadata], of name: RemotePartitionName, service: RemoteLogService,
         context: ShardContext

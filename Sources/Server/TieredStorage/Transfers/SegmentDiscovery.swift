@@ -8,12 +8,14 @@ internal import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// One search by a newly elected replica for segments in the bucket that end beyond both its local log and the remote
-/// log metadata. The search *indexes* these segments, which means that it adds them to the remote log metadata
-/// (docs/design/tiered-storage.md). Confined to the partition's loop.
+/// A search of the tiered storage bucket that a newly elected leader performs (docs/design/tiered-storage.md). The
+/// search looks for segments whose end offset is beyond the end of the local log, and also beyond all segments in the
+/// remote log metadata. It adds these segments to the remote log metadata, which is called *indexing* them.
 ///
 /// Such segments exist if the topic was created on top of an existing bucket, or if the log and the metadata have both
 /// lost records.
+///
+/// Use this class only on the partition's event loop.
 final class SegmentDiscovery {
     private typealias Candidate = (metadata: RemoteSegmentMetadata, isDeleted: Bool)
 
@@ -22,8 +24,8 @@ final class SegmentDiscovery {
     /// metadata lists segments of the partition.
     private static let listingTimeout = Duration.seconds(3)
     private static let objectsMax = 3_000_000
-    /// The number of segment manifests that are read concurrently. These segments are added to `__remote_log_metadata`
-    /// in one append.
+    /// The number of remote segments that are processed together. Their manifest objects are read concurrently, and the
+    /// segments are then added to `__remote_log_metadata` in one append.
     private static let batchSize = 8
 
     private let name: RemotePartitionName
@@ -62,11 +64,12 @@ final class SegmentDiscovery {
     private var list: RemoteSegmentList? { service.metadata[name.key] }
 
     func start() {
-        // If the object store is unavailable, the replica normally skips the search of the bucket, so that producers
-        // are not blocked. The replica must not skip the search if the partition shows a sign of data loss, such as
-        // remote log metadata that extends beyond the local log. In that case an earlier, interrupted search may have
-        // added only some of the bucket's segments to the metadata. A leader that skipped the search would reuse the
-        // offsets of the segments that were not added.
+        // If the object store is unavailable, the replica normally skips the search for segments that are missing from
+        // the remote log metadata. Producers are then not blocked.
+        //
+        // The replica must not skip the search if it may have lost data, for example if the metadata extends beyond the
+        // local log. An interrupted search may have added only some of the bucket's segments to the metadata. Without a
+        // new search, the leader would reuse the offsets of the remaining segments.
         let isBehindIndex =
             list?.segments.contains { $0.state == .copyFinished && $0.endOffset >= logEnd } == true
         let hasHistory = (logEnd > .zero || list != nil) && !isBehindIndex
@@ -115,8 +118,8 @@ final class SegmentDiscovery {
         finish(nil)
     }
 
-    /// True if this cluster is known not to upload to the bucket, because the bucket is read-only or another cluster
-    /// owns it. All new segments in the bucket then belong to another cluster.
+    /// True if this cluster is known not to upload to the bucket, either because it has only read access or because it
+    /// is not the bucket's owner. Any new segment in the bucket must then have been uploaded by another cluster.
     private var isBucketOfOtherCluster: Bool {
         context.isBucketReadOnly || service.ownership.denial?.reason == .otherCluster
     }
@@ -149,8 +152,8 @@ final class SegmentDiscovery {
     private func indexUnknownSegments(of inventory: BucketInventory) {
         // Check first which cluster owns the bucket, because an unknown segment may belong to another cluster.
         service.ownership.confirm(mayClaim: false, in: context) { [self] failure in
-            // Continue if another cluster owns the bucket or if no owner is recorded. Stop if the store is unavailable,
-            // because the owner is then unknown.
+            // If the object store is unavailable, the bucket's owner could not be checked, so end the search for
+            // segments. Otherwise continue the search, even if the bucket has no owner or belongs to another cluster.
             guard failure?.cause != .store(.unavailable), failure?.cause != .store(.tooManyRequests)
             else { return finish(failure) }
             let list = list
@@ -243,7 +246,9 @@ final class SegmentDiscovery {
                     .error, "remoteSegmentDamaged", peer: "partition", ["cause": damage])
             }
         }
-        // Another cluster's segment must never replace the local records, even if the leader epochs are equal.
+        // If the bucket belongs to another cluster, skip a segment that reaches the first offset of the local records.
+        // Such a segment must never be used in place of the local records, even if its leader epochs match the local
+        // log.
         let reachesLocalRecords = localRecordsStart.map { segment.endOffset >= $0 } == true
         guard !isExcluded(segment), !(isBucketOfOtherCluster && reachesLocalRecords) else { return }
         candidates.append((segment, listed.isDeleted && !isNeeded(segment)))
@@ -256,8 +261,8 @@ final class SegmentDiscovery {
         guard segment.lastEpoch > leaderEpoch else {
             return RemoteLogEvent.Change.indexing(segment, isDeleted: candidate.isDeleted)
         }
-        // The segment's leader epoch is higher than the partition's leader epoch in this cluster. If another cluster
-        // owns the bucket, the segment comes from that cluster, so skip the segment.
+        // The segment has a leader epoch that the partition has not reached in this cluster. If another cluster owns
+        // the bucket, the owner has uploaded the segment, so skip the segment.
         if isBucketOfOtherCluster || service.ownership.denial?.reason == .otherAddresses {
             return []
         }

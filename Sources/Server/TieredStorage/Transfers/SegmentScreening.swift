@@ -23,10 +23,11 @@ final class SegmentScreening {
     private let logEnd: Offset
     /// The IDs of the segments whose records differ from this cluster's records, in the order in which they were found.
     private var foreign: [UUID] = []
-    /// The IDs of the segments that must not be added to the remote log metadata, including the segments in `foreign`.
+    /// The IDs of the segments that must not be added to the remote log metadata. The set includes the segments whose
+    /// records differ from this cluster's records (`foreign`).
     private var rejected: Set<UUID> = []
-    /// True if one of the remote segments that were passed to `screen` contains the last batch of the local log. This
-    /// match shows that the remote segments continue the local log.
+    /// True if one of the remote segments that were passed to `screen` contains the last batch of the local log. Such a
+    /// match shows that the remote segments and the local log have the same history.
     private var isLogEndConfirmed = false
 
     private var context: ShardContext { partition.context }
@@ -39,19 +40,20 @@ final class SegmentScreening {
         logEnd = partition.log.logEndOffset
     }
 
-    /// Records which of the newly discovered `segments` belong to another cluster. To find out, this method compares
-    /// the segments with the local log, with the known remote segments and with each other.
+    /// Finds out which of the newly discovered `segments` belong to another cluster, and marks these segments in the
+    /// remote log metadata. The method compares the segments with the local log, with the known remote segments and
+    /// with each other.
     ///
     /// `segments` must be in ascending order. Segments that overlap each other must be passed in the same call.
     ///
-    /// - Parameter deleted: The IDs of the segments that will be recorded as deleted. Such a segment is never served,
-    ///   so it is compared only with the local log.
+    /// - Parameter deleted: The IDs of the segments that the remote log metadata will list as deleted. Consumers never
+    ///   read such a segment, so it is compared only with the local log.
     func screen(
         _ segments: [RemoteSegmentMetadata], deleted: Set<UUID>, then: @escaping Completion
     ) {
         // Compare only the remote segments that overlap the local log. A segment that ends before the start of the
-        // local log cannot affect that log: the segment cannot replace a local record, and it cannot make the replica
-        // restart its log at a later offset.
+        // local log is harmless to that log. Such a segment cannot replace a local record, and cannot cause the replica
+        // to discard its log and continue at a later offset.
         let first = min(partition.log.logStartOffset, logEnd - 1)
         let reaching = segments.filter { $0.endOffset >= first && $0.startOffset < logEnd }
         compareWithLog(reaching[...]) { [self] failure in
@@ -68,14 +70,14 @@ final class SegmentScreening {
         }
     }
 
-    /// Returns true if a segment that was found in the bucket may be added to the remote log metadata. Call `screen`
-    /// for the segment first, which checks whether the segment belongs to another cluster.
+    /// Returns true if a segment that was found in the bucket may be added to the remote log metadata. The caller must
+    /// first pass the segment to `screen`. That method checks whether the segment belongs to another cluster.
     func admits(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !rejected.contains(segment.id) else { return false }
         guard segment.endOffset >= logEnd, logEnd > .zero, !isLogEndConfirmed else { return true }
-        // A comparison of records cannot show that `segment` continues the local log, because none of the segments just
-        // found in the bucket contains the local log's last batch. For example, retention may have deleted the segment
-        // with that batch. Therefore accept `segment` only if there is no sign that another cluster uploaded it.
+        // None of the segments found in the bucket contains the local log's last batch, for example because retention
+        // has deleted the segment with that batch. There is thus no batch to compare, and no proof that `segment`
+        // belongs to this log. Accept `segment` unless there is a sign that another cluster uploaded it.
         let remote = remoteLog()
         let mayBeCopy = service.ownership.denial?.reason == .otherAddresses
         guard remote.list.hasForeignSegments || mayBeCopy && remote.part(at: logEnd - 1) == nil
@@ -86,11 +88,12 @@ final class SegmentScreening {
         return false
     }
 
-    /// Compares the last local batch with the remote batch at the same offset. This check runs before a replica
-    /// discards its local log and continues at the end offset of a later remote segment.
+    /// Checks that the remote segments continue the local log, by comparing the last local batch with the remote batch
+    /// at the same offset. This check runs before a replica discards its local log in favor of remote segments that
+    /// reach further.
     ///
-    /// If the two batches differ although their leader epochs are equal, this method marks the compared remote segment
-    /// and all later remote segments as `otherRecords`. That mark means that their records differ from the local log.
+    /// If the two batches have the same leader epoch but differ, the remote segment has other records than the local
+    /// log. This method then marks that segment and all later remote segments as `otherRecords`.
     func screenRestart(then: @escaping Completion) {
         let (log, offset) = (partition.log, logEnd - 1)
         let later = remoteLog().list.segments(reaching: offset).filter {
@@ -103,9 +106,9 @@ final class SegmentScreening {
         else { return then(nil) }
         compareWithLog(segment, at: offset, orFail: then) { [self] isSame in
             guard isSame == false else { return then(nil) }
-            // Mark `segment` as `otherRecords` only after the later segments. If the append of these marks is
-            // interrupted, `segment` stays unmarked. The next attempt then compares `segment` with the local log again,
-            // and writes the missing marks.
+            // `segment` has different records than the local log, so mark `segment` and all later segments as
+            // `otherRecords`. Write the mark for `segment` last, so that `segment` stays unmarked if the append is
+            // interrupted. The next attempt then finds the difference again, and writes the missing marks.
             let changes =
                 (later.filter { $0.endOffset > offset && $0.id != segment.id } + [segment]).map {
                     SegmentCondition.otherRecords.change(of: $0.id)

@@ -299,8 +299,9 @@ public final class SimulatedDisk: @unchecked Sendable {
 
     func synced(_ directory: DiskDirectory) {
         guard !ignoresSyncs else { return countOperation() }
-        // If a file was renamed into this directory from another directory, also sync the earlier changes of that
-        // file's directory entry. The rename cannot become durable before the changes that gave the file its old name.
+        // A file may have been moved into this directory from another directory. The move cannot become durable before
+        // the operation that created the file under its old name. Therefore also sync the earlier operations on that
+        // old name.
         var (synced, pending) = ([DirectoryEntryChange](), [DirectoryEntryChange]())
         var foreignNames: [DirectoryEntryChange.Name] = []
         for change in nameChanges.reversed() {

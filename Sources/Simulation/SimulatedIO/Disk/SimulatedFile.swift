@@ -41,7 +41,8 @@ final class SimulatedFile: File, @unchecked Sendable {
         var writer = ByteWriter(capacity: parts.reduce(0) { $0 + $1.count })
         for part in parts { writer.bytes(part) }
         let whole = writer.finish()
-        // Overwriting existing bytes needs no space.
+        // On a full disk, only a write that extends the file fails. Overwriting existing bytes needs no additional
+        // space.
         let lacksSpace = disk.isFull && Int(offset) + whole.count > file.content.size
         let bytes = lacksSpace ? whole[0..<whole.count / 2] : whole
         disk.time.trace.record(

@@ -14,8 +14,8 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
     private let thread: Int
     private var queue = FlushQueue()
     private var isArmed = false
-    /// The times at which the fsyncs of the latest blocking task complete. The simulator runs the whole task at once,
-    /// so these times can be in the future.
+    /// The completion time of each fsync in the task that this flusher has run most recently (see `perform`). These
+    /// times can be in the future, because the simulator runs a whole task in a single step.
     fileprivate var taskSyncEnds: [Instant] = []
 
     init(

@@ -42,7 +42,7 @@ final class TombstoneProducer: @unchecked Sendable {
     private func sendNext() {
         guard isSending else { return }
         if inFlightCount < Self.inFlightMax {
-            // The padding makes the log roll several times per second.
+            // Pad the value to 200 bytes, so that the log rolls a new segment several times per second.
             send(
                 nextKey, value: SharedBytes(utf8: String(repeating: "\(nextKey % 10)", count: 200)))
             let old = nextKey - Self.lifetime

@@ -33,7 +33,7 @@ extension SimulatedObjectStore {
         }
     }
 
-    /// Returns the object through which a process reads and writes the segments in this bucket.
+    /// Returns a `RemoteStorageManager` with which `process` reads and writes the segments in this simulated bucket.
     func storageManager(
         for process: SimulatedProcess, fileSystem: any FileSystem, entropy: any RandomSource
     ) -> RemoteStorageManager {

@@ -37,12 +37,14 @@ final class HealthOracle {
     private var written: [TopicPartition: (end: Offset, at: Instant)] = [:]
     private var read: [TopicPartition: (end: Offset, at: Instant)] = [:]
     private var partitionsWithLostRecords: [TopicPartition] = []
-    /// The number of outages that have lasted for `outageMax` and that the health checks have correctly reported.
+    /// The number of times that the health checks have correctly reported a long outage. An outage is long if it has
+    /// lasted for at least `outageMax`.
     private(set) var confirmedCount = 0
 
     /// Starts to watch the cluster.
     ///
-    /// - Parameter workloads: Workloads that have a producer with `acks=all` and a consumer from `startReading`.
+    /// - Parameter workloads: The workloads to watch. Each workload must have a producer with `acks=all`, and a
+    ///   consumer that was started with `startReading`.
     init(watching workloads: [Workload], on cluster: SimulatedCluster) {
         (self.cluster, watched) = (cluster, workloads)
         scheduleCheck()
@@ -96,9 +98,9 @@ final class HealthOracle {
                     $0.isOf(.quorumMajority, .voterReplaced, .voterBehind)
                 }
         case .missingRecords(let partition):
-            // The partition is missing records. The health checks cannot report that loss until the broker that had the
-            // records is back. Therefore accept any problem that they report for this partition, except for failing
-            // writes or reads.
+            // The health checks cannot report the missing records until the broker that had these records is back. Any
+            // problem that they report for this partition therefore counts as an explanation of the outage, except for
+            // failing writes or reads.
             return report.problems.contains {
                 $0.partitions.contains(partition) && !$0.isOf(.writesFailing, .readsFailing)
             }
@@ -116,7 +118,8 @@ final class HealthOracle {
         }
     }
 
-    /// Returns the current outages. `since` is nil if the clients' progress does not show when the outage started.
+    /// Returns the current outages. If reads or writes have stalled, `since` is the time at which the clients stopped
+    /// making progress. For all other outages, `since` is nil.
     private func currentOutages(at now: Instant)
         -> [(outage: Outage, since: Instant?, partitions: [TopicPartition])]
     {
@@ -230,12 +233,14 @@ final class HealthOracle {
             : mayHaveSetRecordsAside(partition, finding)
     }
 
-    /// Returns true if a broker may have set records aside as a precaution, which means that it has removed them from
-    /// the log but kept them on disk. The replication invariants detect an actual loss.
+    /// Returns true if a broker may have had a valid reason to set records aside, that is, to remove them from its log
+    /// but keep them on disk. A broker does this as a precaution in two cases:
     ///
-    /// There are two such cases. After an unclean election, a follower cannot determine whether the records that it
-    /// truncates were committed. After a reassignment, a broker that loads a metadata snapshot cannot determine whether
-    /// its replica was moved away or whether the assignment was lost.
+    /// - After an unclean election, a follower cannot determine whether the records that it truncates were committed.
+    /// - After a reassignment, a broker that loads a metadata snapshot cannot determine whether its replica was moved
+    ///   away or whether the assignment was lost.
+    ///
+    /// This method does not check whether records were really lost. The simulation's replication invariants check that.
     private func mayHaveSetRecordsAside(_ partition: TopicPartition, _ finding: HealthFinding)
         -> Bool
     {
@@ -267,8 +272,9 @@ extension HealthOracle: SwarmPart {
     /// If a client has made no progress for this long, `HealthOracle` assumes that an outage may have started.
     private static let stallMin = Duration.seconds(2)
 
-    /// Injects the fault `lastingOutage`: keeps the current faults active for up to `outageMax` while they seem to
-    /// cause an outage. Returns true if the oracle has confirmed an outage in that time.
+    /// Injects the fault `lastingOutage`, which prolongs the faults that are already active. The method advances the
+    /// simulated time for up to `outageMax`, as long as an outage is likely, for example because a client makes no
+    /// progress. Returns true if `HealthOracle` has confirmed an outage during that time.
     func inject(_ fault: Fault) -> Bool {
         guard fault == .lastingOutage, confirmedCount == 0 else { return false }
         cluster.time.advance(Self.stallMin + Self.interval)

@@ -20,15 +20,16 @@ final class Application: @unchecked Sendable {
     /// partition, and begins a new range of numbers each time it starts.
     static let queue = TopicPartition("queue-repartition", 0)
     static let queueGroup: Identifier = "queue"
-    /// The size of the range of numbers that is reserved for each run of the application. The application uses these
-    /// numbers for its bank transfers and for the values in its repartition topic. In run `n`, the numbers begin at `n
-    /// * generationDistance`.
+    /// The count of consecutive numbers that are reserved for each run of the simulated application. The application
+    /// uses these numbers to number its bank transfers, and as the record values in its repartition topic. The first
+    /// number of a run is the run's index multiplied by this value.
     static let generationDistance = 100_000
     private static let notesPerBatch = 6
 
     let bank: BankApplication
-    /// The offsets of the non-transactional filler records that this application has written to the topic
-    /// `BankApplication.ledger`. The set omits the first record of each batch.
+    /// Offsets in the topic `BankApplication.ledger` that lie inside a batch instead of at the start of a batch. The
+    /// application writes batches of non-transactional records to that topic, and stores here the offset of each record
+    /// except the first record of a batch. The simulation uses the set to detect that a failover would split a batch.
     private(set) var offsetsInsideBatches: Set<Int64> = []
     private let cluster: SimulatedCluster
     private let host: SimulatedClientHost
@@ -43,9 +44,9 @@ final class Application: @unchecked Sendable {
         bank = BankApplication(in: cluster, pauseMax: 1_500)
         (bank.transferCount, bank.auditsSlowly) = (nextNumber, true)
         bank.hasLongTransfers = true
-        // At each start of the application, shift the range of transactional IDs up by one. The lowest ID of the
-        // previous start is then never used again. If the last transaction with that ID is lost, no later record with
-        // the same ID can hide the loss.
+        // The transactional IDs are numbered consecutively. Begin one number higher at each start of the application,
+        // so that one ID of the previous start is never used again. This keeps the loss of that ID's last transaction
+        // detectable, because later records with the same ID could hide such a loss.
         bank.firstTeller = generation
         bank.start()
         host.runtime.loop.post { [self] in
@@ -111,7 +112,7 @@ final class Application: @unchecked Sendable {
             partitionIndex: 0, offset: offset.rawValue)
         let request = DeleteRecordsRequest(
             topics: [.init(name: Self.queue.topic, partitions: [partition])], timeoutMs: 1_000)
-        // A failure is ignored, because the next deletion also covers these records.
+        // Ignore a failure of this request. The application's next DeleteRecords request also deletes these records.
         admin.send(request, to: .node(leader)) { _ in }
     }
 }

@@ -3,7 +3,8 @@ internal import ClientRuntime
 internal import Model
 internal import Ports
 
-/// A `read_committed` consumer that keeps every record, and that also reads the offsets of the application's groups.
+/// A `read_committed` consumer that stores every record that it receives. It also fetches the committed offsets of the
+/// simulated application's consumer groups.
 final class CommittedReader: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 

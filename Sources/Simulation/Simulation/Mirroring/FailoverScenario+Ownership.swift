@@ -130,9 +130,9 @@ extension FailoverScenario {
         try wait(until: "\(topic) is excluded") { standby.admin.isIdle }
     }
 
-    /// Checks the list in which a failover reports the topics that the mirror has not copied. The list must contain
-    /// exactly `unprotectedTopic`, a topic that exists only in the standby cluster. If `unprotectedTopic` is nil, the
-    /// list must be empty.
+    /// Checks that a failover has correctly reported the topics that the mirror has not copied. `reported` must contain
+    /// only `unprotectedTopic`, which the former source cluster created too late for the mirror to copy it. If
+    /// `unprotectedTopic` is nil, `reported` must be empty.
     func checkReport(ofUnprotected reported: [Identifier]) throws(MirrorViolation) {
         let expected = [unprotectedTopic].compactMap { $0 }
         if let topic = expected.first { timeline.add("the failover must report \(topic)") }

@@ -36,7 +36,9 @@ package final class FailoverScenario {
     /// A topic that only the standby cluster has. That cluster created the topic while it was the source cluster, too
     /// late for the mirror to copy the topic before the last failover.
     private(set) var leftoverTopic: Identifier?
-    /// The transfers that the bank's producers have aborted, and the transfers that every later failover must keep.
+    /// The money transfers of the simulated bank application that the scenario checks after a failover. The application
+    /// has aborted the transactions of the `aborted` transfers. The `required` transfers must survive every later
+    /// failover.
     private var transfers: (aborted: Set<String>, required: Set<String>) = ([], [])
 
     var time: VirtualTime { writable.cluster.time }
@@ -68,9 +70,9 @@ package final class FailoverScenario {
     private func run() throws(MirrorViolation) {
         try createTopics()
         application = Application(on: writable.cluster, generation: 0)
-        // With tiered storage, run only two failovers, so that no further failback has the tiered cluster as its
-        // destination. A failback must remove diverged records from the destination's logs, but cannot remove records
-        // that were uploaded to tiered storage.
+        // With tiered storage, run only two rounds. A third round would mirror back into the tiered cluster. That
+        // cluster would first have to remove its diverged records, but it cannot remove records that it has uploaded to
+        // tiered storage.
         let roundCount = isTiered || isChosen(oneIn: 2) ? 2 : 3
         while round < roundCount {
             try startMirror()
@@ -177,8 +179,9 @@ package final class FailoverScenario {
     private func waitForCut() throws(MirrorViolation) {
         transfers.required.formUnion(application?.bank.acknowledged ?? [])
         let (checker, start) = (standby.cluster.checker, time.wallTime)
-        // Wait until the mirror has chosen new failover offsets (a cut). Ignore the offsets that it chooses in the next
-        // 300 ms, because the markers of an acknowledged transaction may not have been written yet.
+        // Wait until the mirror has chosen new failover offsets (a cut). Accept only a cut whose time is more than 300
+        // ms after `start`. An earlier cut may lack an acknowledged transaction, because the transaction's markers can
+        // be written after the acknowledgement.
         let cutTime = start + .milliseconds(300)
         try wait(until: "a new cut has all topics and groups") {
             let (image, topics) = (checker.committedMetadata, mirroredTopics)
@@ -239,8 +242,8 @@ package final class FailoverScenario {
         }
     }
 
-    /// Advances the simulated time. The method first sets the network delay between the clusters again, because ending
-    /// a cluster's faults also removes that delay.
+    /// Advances the simulated time. The method first restores the network delay between the two clusters, because the
+    /// simulation also clears that delay when it heals a cluster's injected faults.
     func advance(_ duration: Duration) {
         forEachLink {
             standby.cluster.network.degrade(from: $0, to: $1, .init(extraDelay: linkDelay))
@@ -253,9 +256,9 @@ package final class FailoverScenario {
     /// Waits until a failover would truncate a mirrored partition in the middle of a record batch. Gives up after a few
     /// seconds. Without this wait, the simulation would rarely test such a truncation.
     private func waitForCutInsideBatch() {
-        // Stop the bank's transactions in partition 0 of the ledger topic, so that the partition receives only
-        // non-transactional batches. A failover can truncate the log in the middle of such a batch. If a transactional
-        // batch followed, the failover would truncate at the end of that transactional batch instead.
+        // Stop the simulated bank application from writing transactions to partition 0 of the ledger topic. A failover
+        // can truncate the log in the middle of a non-transactional batch, but only if no transactional batch follows.
+        // Otherwise the failover truncates at the end of the transactional batch.
         application?.bank.accounts.removeAll { $0 == TopicPartition(BankApplication.ledger, 0) }
         let deadline = time.now + .seconds(8)
         while time.now < deadline, !time.isHalted {

@@ -36,11 +36,12 @@ struct SiteContents {
         return amounts
     }
 
-    /// Checks that the application can continue from these records and group offsets with exactly-once semantics.
+    /// Checks that the simulated bank application can continue from these records and group offsets with exactly-once
+    /// semantics.
     ///
     /// - Parameters:
-    ///   - required: The transfers that must be committed.
-    ///   - aborted: The transfers that must not be committed.
+    ///   - required: The names of the money transfers whose transactions must be committed.
+    ///   - aborted: The names of the money transfers whose transactions must not be committed.
     func check(required: Set<String>, aborted: Set<String>) throws(MirrorViolation) {
         let transfers = transfers
         let partial = transfers.filter { $0.value.count != 2 || $0.value.reduce(0, +) != 0 }
@@ -58,8 +59,8 @@ struct SiteContents {
         try checkQueue()
     }
 
-    /// Checks that the compacted topic `lastTransfers` has the latest bank transfer of each producer as the value of
-    /// that producer's key.
+    /// Checks the compacted topic `lastTransfers` of the simulated bank. The topic has one key for each producer. The
+    /// key's value must name the latest money transfer that the producer has written.
     private func checkLastTransfers(among transfers: [String]) throws(MirrorViolation) {
         var (expected, found): ([String: String], [String: String]) = ([:], [:])
         for name in transfers.sorted(by: { ($0.count, $0) < ($1.count, $1) }) {
@@ -92,8 +93,8 @@ struct SiteContents {
         }
     }
 
-    /// Checks that the simulated repartition topic (`Application.queue`) has lost no unprocessed record. These are the
-    /// records at and after the consumer group's committed offset.
+    /// Checks that the simulated repartition topic (`Application.queue`) still has all unprocessed records. A record is
+    /// unprocessed if it is at or after the consumer group's committed offset.
     private func checkQueue() throws(MirrorViolation) {
         let offset = groupOffsets[Application.queue] ?? .none
         let pending = (logs[Application.queue] ?? []).filter { $0.offset >= offset }

@@ -99,8 +99,9 @@ final class BucketAttachment {
         return cluster.waitUntil("the topics are created") { admin.isIdle }
     }
 
-    /// Makes the store unavailable after a random number of downloads, and waits until the leaders have retried. The
-    /// remote log metadata may then contain only the first segments of a partition.
+    /// Interrupts the leaders while they rebuild the remote log metadata from the bucket. This method makes the object
+    /// store fail after a random number of downloads, and then waits while the leaders retry. The metadata may then
+    /// list only the first segments of a partition.
     private func interruptIndexing() {
         var remainingDownloads = cluster.randomInt(1...100)
         store.onRead = { [store] _ in

@@ -54,8 +54,8 @@ enum Fault: String, CaseIterable, Sendable {
     /// One broker's disk or link is so slow, and for so long, that the cluster must stop depending on that broker.
     case slowBroker
 
-    /// If the current faults cause an outage, they are left in place for so long that the health checks must report the
-    /// outage.
+    /// If the active faults cause an outage, the simulation delays healing them. The outage then lasts long enough that
+    /// the health checks must report it.
     case lastingOutage
 
     // Tiered storage and backup.
@@ -84,7 +84,8 @@ enum Fault: String, CaseIterable, Sendable {
         /// The fault is a scripted sequence of events (an episode), which advances the simulated time itself. It starts
         /// at a random step, after the run has healed the other faults.
         case episode
-        /// The fault is injected after the run has verified its records, because the fault loses acknowledged changes.
+        /// The fault causes the loss of acknowledged changes. The simulation therefore injects the fault only at the
+        /// end, after it has verified the cluster's records.
         case last
     }
 

@@ -24,14 +24,14 @@ extension FaultInjector {
             fault == .journalDamage
             ? node.directories.map { "\($0)/\(JournalFile.name)" } : manifestPaths(on: node)
         let existing = candidates.filter { node.disk.bytes(of: $0)?.isEmpty == false }
-        // Do not damage a journal on a full disk. The journal's batches must first be written to the segments, and a
-        // full disk has no space for them.
+        // Do not damage a journal on a full disk. Before the simulation damages a journal, it writes the journal's
+        // batches to the segments. A full disk has no space for these batches.
         guard !existing.isEmpty, fault != .journalDamage || !node.disk.isFull else { return false }
         let paths = cluster.shuffled(existing).prefix(cluster.randomInt(1...existing.count))
         restart(node) {
-            // Before damaging the journal, write its batches to the segments, so that the replica loses no records. The
-            // journal may hold the only local copy of these batches. A separate fault, `tailLoss`, tests the loss of
-            // such batches.
+            // The journal may hold the only local copy of some batches. Write these batches to the segments before
+            // damaging the journal, so that the replica loses no records. The loss of such batches is tested by a
+            // separate fault, `tailLoss`.
             if fault == .journalDamage { node.restoreSegmentsFromJournals() }
             for path in paths { damage(path, on: node) }
         }
@@ -100,8 +100,8 @@ extension FaultInjector {
         return true
     }
 
-    /// Kills a broker and damages its journals. The broker then loses the acknowledged records that were only in memory
-    /// and in the journals (the logs' tails).
+    /// Kills a broker and damages its journals. The broker thereby loses acknowledged records that it had written to a
+    /// journal but not yet to a segment file.
     private func loseTails(on node: SimulatedNode) -> Bool {
         let paths = node.directories.map { "\($0)/\(JournalFile.name)" }
             .filter { node.disk.bytes(of: $0)?.isEmpty == false }
@@ -123,8 +123,9 @@ extension FaultInjector {
     }
 
     /// Kills a broker, lets the kernel write the page cache to the disk, calls `damage`, and starts the broker again.
-    /// When `damage` runs, the segments and the journal have every acknowledged record. Damage to a log's manifest file
-    /// must therefore not cause the loss of any record.
+    ///
+    /// Writing the page cache ensures that every acknowledged record is on disk, in a segment or in the journal. The
+    /// broker must therefore recover every such record, even if `damage` corrupts a log's manifest file.
     private func restart(_ node: SimulatedNode, after damage: () -> Void) {
         node.kill()
         node.disk.writeBack()

@@ -90,8 +90,9 @@ extension FaultInjector: SwarmPart {
         return true
     }
 
-    /// Stops all brokers in a random order, and starts them in another random order. The first broker that restarts may
-    /// be eligible to lead, although it lacks changes that other brokers acknowledged after it had stopped.
+    /// Stops all brokers one after another in a random order, and starts them in another random order. A broker that
+    /// stops early misses the changes that the remaining brokers acknowledge. If that broker restarts first, it may
+    /// still be eligible to become the leader.
     private func beginRollingOutage() -> Bool {
         guard !isBrokerAbsent else { return false }
         cluster.timeline.add("all brokers stop one after another")

@@ -81,12 +81,12 @@ final class FaultInjector {
         cluster.checker.onVoterSetAppended { [weak self] in self?.votersWritten(by: $0) }
     }
 
-    /// Coordinates the fault injection with the workload that changes the voter set, so that the quorum can tolerate
-    /// the injected faults.
+    /// Connects this fault injector to the workload that adds and removes KRaft voters. The injector must know about
+    /// the voter changes, so that it does not inject more faults than the quorum can tolerate.
     func coordinate(with voters: VoterChangeWorkload?) {
         guard let voters else { return }
-        // Lower the checker's voter count by two. The workload may remove one voter, and a delayed request may remove a
-        // second voter.
+        // Tell the invariant checker the smallest possible number of voters, which is two fewer than the number of
+        // controllers. The workload may remove one voter, and a delayed request may remove a second voter.
         cluster.checker.setVoterCount(cluster.plan.controllers.count - 2)
         mayReplaceVoterDisk = { voters.areAllControllersVoters }
         onLeaderIsolated = { voters.leaderCutOff($0) }
@@ -166,14 +166,16 @@ final class FaultInjector {
         .diskStall, .diskStall, .slowDisk, .fullDisk, .failedSync, .ignoredSync,
     ]
 
-    /// Injects `fault`, which must be one of `diskFaults`, into the node's disk. Returns false if the fault is not
-    /// allowed now: a disk must not start to ignore fsync while its node is stopped, or while `replaced` names a node
-    /// whose disk was replaced.
+    /// Injects `fault` into the node's disk. The fault must be one of `diskFaults`.
+    ///
+    /// Returns false if the fault is not allowed now. That happens only for `.ignoredSync`, which is not allowed if the
+    /// node is stopped, or if any node has already lost data (see `replaced`).
     @discardableResult
     func injectDiskFault(_ fault: Fault, of node: SimulatedNode) -> Bool {
         if fault == .ignoredSync {
-            // Do not make the disk of a stopped node ignore fsync. The node may have records that are only in its
-            // journal, and the checker ignores the journal of a disk that ignores fsync.
+            // Inject this fault only into a running node. A stopped node may have records that exist only in its
+            // write-ahead journal. The invariant checker would miss these records, because it does not read the journal
+            // once the disk ignores fsync.
             guard replaced == nil, node.isRunning else { return false }
             nodesIgnoringFsync.insert(node.id)
             // Cancel any scheduled power loss, which could otherwise trigger after the disk starts ignoring fsync.
@@ -253,8 +255,9 @@ final class FaultInjector {
             cluster.randomInt(0...corruptiblePartitions.count - 1)]
         var batches = cluster.checker.repairableBatches(topicPartition, on: node.id)
         if inHeader {
-            // Do not corrupt a batch near the end of the committed records. A flipped bit could raise the batch's base
-            // offset above that end, and the checker would then treat the batch as newly committed.
+            // Do not corrupt a batch that is just below `end`, the offset at which the committed records end. A flipped
+            // bit could change the batch's base offset to a value above `end`. The invariant checker would then mistake
+            // this old batch for a newly committed batch.
             let end = cluster.checker.committedEnd(of: topicPartition)
             // Do not corrupt the segment that contains the end of the committed records. The checker stops parsing a
             // segment at a corrupt base offset, so it would miss the batches that are later committed in that segment.

@@ -60,9 +60,10 @@ struct LeaderRotation {
                 "a read_committed consumer of \(workload.topic) stalls"
             ) { reader.hasReachedCommittedEnd(cluster.checker) }
             guard hasReachedEnd else { return false }
-            // The rotation itself can elect a replica that has missed a compaction and has not finished its rebuild. As
-            // in Apache Kafka, such a leader may return deleted keys and aborted records (decision 0350). The views of
-            // the earlier leaders are still compared.
+            // Skip the partitions that have had an outdated leader: a replica that has missed a compaction and has not
+            // finished rebuilding its log. This check's own leader changes can elect such a replica. As in Apache
+            // Kafka, an outdated leader may return deleted keys and aborted records (decision 0350). The check still
+            // compares the records that were read from the earlier leaders.
             for partition in workload.partitions
             where !cluster.checker.hadOutdatedLeader(in: partition) {
                 views[partition, default: []].append(

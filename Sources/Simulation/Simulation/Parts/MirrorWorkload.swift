@@ -24,11 +24,12 @@ final class MirrorWorkload: SwarmPart {
     /// transactions.
     private var peerTopics: [Workload] = []
     private var transactionalProducer: SimulatedTransactionalProducer?
-    /// The network delay from the peer cluster to the cluster under test. With a long delay, the peer compacts its
-    /// records before the mirror has copied them, so the mirrored batches have offset gaps.
+    /// The network delay from the peer cluster to the cluster under test, which mirrors the peer's topics. With a long
+    /// delay, the peer compacts its logs before the mirror has copied them. The mirrored logs then have offset gaps.
     private var linkDelay: Duration
 
-    /// Creates the peer cluster and the mirrors that `selection` requires.
+    /// Creates a second cluster (the peer), which has no faults. Also creates the mirrors between the peer and the
+    /// cluster under test that `selection` requires.
     ///
     /// - Parameter workloads: The topics of the cluster under test.
     init(on cluster: SimulatedCluster, _ selection: SwarmSelection, workloads: [Workload]) {

@@ -75,9 +75,10 @@ final class OperatorMistakes: SwarmPart {
         return snapshot
     }
 
-    /// Restores one of three controllers from a snapshot. The intact controllers elect a leader before the restored
-    /// controller starts, because Raft cannot tolerate a voter that forgets records while only one other voter has
-    /// them.
+    /// Restores one of three controllers from an old disk snapshot, so that the controller loses its newest records.
+    ///
+    /// The restored controller starts only after the two intact controllers have had time to elect a leader. The wait
+    /// is needed because Raft is unsafe if a voter loses records that only one other voter has.
     private func restoreController() {
         let restored = controllers[cluster.randomInt(0...controllers.count - 1)]
         let snapshot = restored.disk.snapshot()

@@ -73,7 +73,7 @@ final class RecordWorkloads: SwarmPart {
         [messages] + [balances, profiles, metrics, inbox, clicks].compactMap { $0 }
     }
 
-    /// The topics whose records have numbered values, which `ProduceConsumeHistory` can check.
+    /// The topics in which each record's value has a number. `ProduceConsumeHistory` can check only these topics.
     private var numbered: [Workload] { workloads.filter { $0 !== profiles } }
 
     func start() {

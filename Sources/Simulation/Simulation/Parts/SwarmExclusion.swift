@@ -1,9 +1,10 @@
 /// A combination of faults and features that no randomized (swarm) simulation may select, with the reason. All other
 /// features and faults can occur in the same run.
 ///
-/// A reason must state why no guarantee covers the combination. A failure of Martlet is not a reason.
+/// The reason must explain why Martlet's guarantees do not apply to the combination. Never exclude a combination merely
+/// because it makes Martlet fail.
 public struct SwarmExclusion: Sendable {
-    /// The faults that destroy records of one replica.
+    /// The faults that cause a single replica to lose records.
     private static let replicaLosses: [Fault] = [
         .diskReplacement, .restoredBroker, .logEndLoss, .tailLoss,
     ]

@@ -8,7 +8,7 @@ internal import SimulatedIO
 /// nothing.
 protocol SwarmPart: AnyObject {
     /// The topics that the simulation run creates before it calls `start`. The run may reassign the partitions of these
-    /// topics. It also checks that consumers receive the same records whichever replica is the leader.
+    /// topics. The run also checks that consumers receive the same records, regardless of which replica is the leader.
     var workloads: [Workload] { get }
     /// The topics that a cluster mirror creates during `start`. The simulation run does not create these topics, but
     /// otherwise treats them like the topics in `workloads`.
@@ -99,8 +99,10 @@ extension SimulatedCluster {
         expect(.clusterRecovers, "timed out waiting until \(expectation)", condition)
     }
 
-    /// Starts the nodes that are down, and waits until all replicas are in sync. The wait also ends, with the result
-    /// false and without a violation, if `needsOperator` still returns true after three seconds.
+    /// Starts the nodes that are down, and waits until all replicas are in sync.
+    ///
+    /// After three seconds, the method stops waiting if a partition cannot get a leader without an operator
+    /// (`needsOperator`). The method then returns false, but does not report an invariant violation.
     @discardableResult
     func waitUntilHealthy() -> Bool {
         let decisionTime = time.now + .seconds(3)

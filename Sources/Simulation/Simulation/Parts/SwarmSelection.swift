@@ -13,8 +13,8 @@ struct SwarmSelection: Equatable, Sendable {
         var optionalFeatures: [Feature] = []
         var faults: [Fault] = []
         var optionalFaults: [Fault] = []
-        /// A set of optional faults that exclude each other in this preset: each seed chooses at most one of them. This
-        /// restriction exists only so that the preset's regression seeds still reproduce the runs that originally
+        /// The optional faults that this preset never combines: each seed chooses at most one of these faults. The
+        /// restriction exists only so that the seeds in the regression tests still reproduce the runs that originally
         /// failed. The default simulation can combine these faults.
         var alternativeFaults: Set<Fault> = []
 
@@ -89,8 +89,8 @@ struct SwarmSelection: Equatable, Sendable {
 
     /// Returns the inverse of the probability that a seed selects the fault. For example, 5 means one seed in five.
     private static func rarity(of fault: Fault) -> UInt64 {
-        // Select these two faults often. Some bugs need a replica that stays down and also several specific features,
-        // and few seeds would otherwise select that combination.
+        // Select these two faults often. Some bugs appear only if a replica stays down while several specific features
+        // are enabled. Few seeds would otherwise select that combination.
         if fault == .longAbsence || fault == .rollingOutage { return 2 }
         if fault == .uncleanElection || fault == .laggingMetadata { return 3 }
         if fault == .slowBroker { return 30 }

@@ -57,8 +57,9 @@ extension TieredCluster {
         for partition in partitions {
             guard let key = cluster.checker.key(of: partition), let leader = inSync(partition).last
             else { continue }
-            // Skip a remote segment if the leader's local log still has the segment's records, because the leader
-            // uploads these records again. Segments that are marked as deleted are never skipped.
+            // Restore the metadata of two kinds of remote segments: segments that are marked as deleted, and segments
+            // that start before the leader's local log. The other segments need no metadata, because the leader still
+            // has their records locally and uploads these records again.
             let localStart = localStart(of: partition, on: leader)
             let changes = stored.filter { listed, metadata in
                 listed.name.topicID == key.topicID.uuid && listed.name.partition == key.partition
@@ -68,8 +69,9 @@ extension TieredCluster {
             }
             append(changes, of: partition.topic, key, using: admin)
         }
-        // Wait until the leader has uploaded the local segments that the repaired metadata omits. A follower may have
-        // deleted its local copies of these segments already, and then depends on the uploaded copies.
+        // The rebuilt remote log metadata omits the segments that the leader still has locally. Wait until the leader
+        // has uploaded these segments again. A follower may already have deleted its local copies, and then depends on
+        // the uploaded copies.
         cluster.wait(2_000...3_000)
     }
 

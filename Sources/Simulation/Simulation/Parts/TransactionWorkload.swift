@@ -82,8 +82,10 @@ final class TransactionWorkload: SwarmPart {
         cluster.time.schedule(after: .milliseconds(cluster.pick([0, 500]))) { former.crash() }
     }
 
-    /// Restarts a broker after one bit of each of its transaction indexes has flipped. Most flips hit a producer ID,
-    /// where only a checksum can detect the damage. A flip in another field usually makes the entry invalid.
+    /// Kills a broker, flips one bit in each of the broker's transaction indexes, and restarts the broker.
+    ///
+    /// The flipped bit is usually in a producer ID, because only a checksum can detect that damage. Damage in another
+    /// field is easier to detect, because it usually makes the index entry invalid.
     func inject(_ fault: Fault) -> Bool {
         guard fault == .transactionIndexDamage else { return false }
         let node = cluster.pick(cluster.brokers)

@@ -21,8 +21,9 @@ final class UncleanElections: SwarmPart {
     private var partition: TopicPartition { workload.partitions[0] }
     private var checker: InvariantChecker { cluster.checker }
 
-    /// Creates the scenario. Returns nil if the run uses tiered storage without compaction, retention or mirroring. In
-    /// such a run, `TieredStorageWorkload` already performs the unclean elections.
+    /// Creates the scenario. Returns nil if the simulation run uses tiered storage and uses none of these features:
+    /// compaction, retention and mirroring. In such a run, `TieredStorageWorkload` already performs the unclean
+    /// elections.
     init?(on cluster: SimulatedCluster, _ selection: SwarmSelection, mirrored: [TopicPartition]) {
         let hasOtherTopics = selection.has(.compaction) || selection.has(.retention)
         guard !selection.has(.tiering) || hasOtherTopics || !mirrored.isEmpty else { return nil }
@@ -51,8 +52,8 @@ final class UncleanElections: SwarmPart {
         let followers = cluster.shuffled(Array(replicas.dropLast()))
         let (stale, other) = (followers[0], followers[1])
         if workload.isCompacted, cluster.isChosen(oneIn: 3) {
-            // A follower that has missed a compaction must rebuild its log. Throttle that rebuild, so that it is still
-            // incomplete at the election.
+            // A follower must rebuild its log if the leader has compacted records that the follower has not fetched
+            // yet. Throttle that rebuild, so that the rebuild is still running when the follower is elected.
             workload.admin.configureCluster(Self.throttle, "100")
             leaveBehind([stale])
             stale.start()
@@ -74,8 +75,9 @@ final class UncleanElections: SwarmPart {
             checker.inSync(partition).contains(other.id)
         }
         write { cluster.wait(500...1_500) }
-        // Check only the records of the workload's producer, which writes numbers as values. The other records may have
-        // been deleted by tombstones that have since expired. A follower that rebuilds its log may drop such records.
+        // Check only the records of the workload's producer, whose values are numbers. Skip the records of the
+        // `TombstoneProducer`. Tombstones may have deleted these records and then expired, so a follower may correctly
+        // lose these records when it rebuilds its log from the leader.
         checker.checkStillStored(
             survivors.filter { ProduceConsumeHistory.Value($0.value) != nil }, of: partition,
             on: followers.map(\.id))
@@ -119,8 +121,8 @@ final class UncleanElections: SwarmPart {
         }
     }
 
-    /// Elects `stale`, the only running broker, as the leader of the scenario's partition and of the mirrored
-    /// partitions. Returns true if at least one partition has needed an unclean election.
+    /// Elects the out-of-date broker `stale` as the leader of `partition` and of the `mirrored` partitions. `stale` is
+    /// the only running broker. Returns true if at least one of these elections was unclean.
     private func elect(_ stale: SimulatedNode) -> Bool {
         if cluster.isChosen(oneIn: 2) {
             cluster.wait(0...500)

@@ -5,8 +5,9 @@ internal import SimulatedIO
 /// One of the two clusters in a cluster mirror simulation, with its own randomly selected faults and replica moves. The
 /// folder `Mirroring` provides the workload and the checks.
 package final class SimulatedSite {
-    /// The features and faults from which each of the two clusters chooses. None of these faults loses an acknowledged
-    /// record. The list also omits the faults that need the simulator's standard producers and consumers (`Workload`).
+    /// The features and faults that the simulator may enable in each of the two simulated clusters. The list omits the
+    /// faults that can lose an acknowledged record. It also omits the faults that need the simulator's standard
+    /// producers and consumers (`Workload`).
     private static let preset = SwarmSelection.Preset(
         optionalFeatures: [.reassignment, .directoryMoves, .minISROne, .journal],
         optionalFaults: [
@@ -61,7 +62,7 @@ package final class SimulatedSite {
         moves.changesTopics = false
     }
 
-    /// The topology, the features and the faults of the site.
+    /// A description of this simulated cluster: its topology, and its enabled features and faults.
     package var description: String {
         let names = selection.features.map(\.rawValue) + selection.faults.map(\.rawValue)
         return "\(cluster.plan.description) [\(names.joined(separator: " "))]"
@@ -93,7 +94,8 @@ package final class SimulatedSite {
     /// `beginLongAbsence` stays down.
     package func heal() { injector.healAllFaults() }
 
-    /// Stops a broker for several seconds. Does nothing if the same fault already keeps a broker stopped.
+    /// Stops a broker for several seconds. Does nothing if a broker is still down because of an earlier `longAbsence`
+    /// fault.
     package func beginLongAbsence() { _ = injector.inject(.longAbsence) }
 
     /// Cuts the power of all nodes until `endFaults` is called.

@@ -34,7 +34,7 @@ public enum SimulationKind: String, Sendable {
     /// The default kind, in which the seed chooses a subset of all features and faults.
     case swarm = "--swarm"
     // The next four simulation kinds work like `swarm`: the seed selects random features and faults. However, each of
-    // the four kinds selects from a smaller set.
+    // these kinds uses only a subset of the features and faults that `swarm` can select.
     case transactions = "--transactions"
     case restores = "--restores"
     case tiered = "--tiered"

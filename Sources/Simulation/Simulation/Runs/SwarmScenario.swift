@@ -9,7 +9,8 @@ internal import SimulatedIO
 /// all faults, lets each part verify its results, and compares the records that each replica serves as leader.
 final class SwarmScenario {
     private static let stepCount = 18
-    /// The number of additional simulation steps that one scripted fault sequence (`Fault.Timing.episode`) uses up.
+    /// The number of extra steps that a scripted sequence of faults (`Fault.Timing.episode`) counts toward the run's
+    /// limit of `stepCount` steps.
     private static let stepsPerEpisode = 4
 
     let cluster: SimulatedCluster

@@ -130,8 +130,9 @@ public final class TargetedFaultScenario {
         victim.disk.recover()
     }
 
-    /// Replaces a paused leader that has uncommitted records, and then lowers `min.insync.replicas`. The old leader
-    /// learns of both changes in one metadata update, and must not commit its records (docs/design/replication.md).
+    /// Pauses a leader that has uncommitted records, lets another replica become the leader, and then lowers
+    /// `min.insync.replicas`. When the old leader resumes, it learns of the new leader and of the lower minimum in one
+    /// metadata update. The old leader must not commit its uncommitted records (docs/design/replication.md).
     private func lowerMinISRWhileLeaderIsReplaced() {
         var replicas = inSync
         let successor = replicas.remove(at: cluster.randomInt(0...1))

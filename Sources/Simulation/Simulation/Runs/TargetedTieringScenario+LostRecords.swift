@@ -86,9 +86,11 @@ extension TargetedTieringScenario {
         advance(milliseconds: 1_000...1_500)
     }
 
-    /// Turns off `remote.storage.enable` and `remote.log.delete.on.disable` while all replicas of the topic are down,
-    /// and then restarts the replicas. Restoring old cluster metadata has the same effect. The replicas must keep the
-    /// remote records (docs/design/tiered-storage.md).
+    /// Checks that the replicas keep the remote records if the topic loses its tiered storage configs, as can happen
+    /// when old cluster metadata is restored (docs/design/tiered-storage.md).
+    ///
+    /// The scenario stops all replicas of the topic, turns off `remote.storage.enable` and
+    /// `remote.log.delete.on.disable`, and restarts the replicas.
     func loseTieringConfigs() {
         let (replicas, outsider) = moveReplicasOffOneBroker()
         waitUntilAllIsRemote()

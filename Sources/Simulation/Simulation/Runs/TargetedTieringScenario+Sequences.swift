@@ -152,8 +152,9 @@ extension TargetedTieringScenario {
         verifyRecords()
     }
 
-    /// Deletes `__remote_log_metadata` and restarts all brokers. The brokers must neither upload nor delete segments
-    /// until a DeleteRecords request has removed the offsets whose metadata is lost (docs/design/tiered-storage.md).
+    /// Deletes `__remote_log_metadata` and restarts all brokers, so that the metadata of the uploaded segments is lost.
+    /// The test checks that the brokers then stop uploading and deleting segments. They may resume only after a
+    /// DeleteRecords request has removed the records of the affected segments (docs/design/tiered-storage.md).
     func deleteMetadataTopic() {
         waitUntilAllIsRemote()
         let lostEnd = committedEnd

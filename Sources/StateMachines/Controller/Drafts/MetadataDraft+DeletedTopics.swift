@@ -54,11 +54,11 @@ extension MetadataDraft {
         guard var state = image.mirroredTopic(id)?.state, state.phase != .stopped,
             image.deletedTopic(id) != nil
         else { return removeState(resource) }
-        // The mirrored topics share one timestamp (`cutTime`), which states when their failover offsets were computed.
-        // That timestamp keeps advancing, but the deleted topic's offsets do not. Therefore copy the current timestamp
-        // into the topic's own state.
+        // The mirror has one shared timestamp (`cutTime`) for the latest computation of its topics' failover offsets.
+        // That timestamp keeps advancing, but the failover offsets of a deleted topic are no longer updated. The
+        // deleted topic therefore needs its own copy of the current timestamp.
         //
-        // If a planned switchover is in progress, it continues without the deleted topic.
+        // If a planned failover is in progress, it continues without the deleted topic.
         if state.isInCut {
             state.cutTimeMs = image.cutTime(ofMirror: state.mirrorName)?.rawValue ?? -1
             state.isInCut = false

@@ -22,7 +22,7 @@ public struct ReplicaLogEnd: Hashable, Sendable {
 
     /// The request to which this report responds.
     public let request: LogEndRequest
-    /// The log start offset, which includes the records in remote storage.
+    /// The first offset of the whole log, whether that offset is in remote storage or on the local disk.
     public let startOffset: Offset
     public let endOffset: Offset
     /// The highest high watermark that the replica knows. After a crash, this is the last checkpointed value.
@@ -51,11 +51,14 @@ public struct ReplicaLogEnd: Hashable, Sendable {
         return endOffset > other.endOffset
     }
 
-    /// Returns whether this log is a safe and better choice than `other`, even if this replica is not eligible.
+    /// Returns true if this replica is a safe and better choice as leader than `other`. This replica need not be an
+    /// eligible leader replica.
     ///
     /// A longer log is not enough, because a later leader epoch may consist of uncommitted records that conflict with
-    /// committed records (Raft, figure 8). This log must contain all of `other`, or have committed records that `other`
-    /// lacks. A log that may have missed a deletion is chosen only in the second case.
+    /// committed records (Raft, figure 8). The log must also meet one of these conditions:
+    ///
+    /// - It has committed records that `other` lacks.
+    /// - It contains all records of `other`, and cannot have missed a DeleteRecords request that `other` has applied.
     func supersedes(_ other: ReplicaLogEnd) -> Bool {
         guard isLonger(than: other) else { return false }
         let common = commonEnd(with: other)
@@ -69,11 +72,12 @@ public struct ReplicaLogEnd: Hashable, Sendable {
         return containsOther && !mayHaveMissedDeletion(appliedBy: other)
     }
 
-    /// Returns whether this log may still have records that DeleteRecords has removed from `other`. DeleteRecords does
-    /// not wait for a replica that is not eligible.
+    /// Returns true if this log may have missed a DeleteRecords request that `other` has applied. That can happen
+    /// because DeleteRecords does not wait for a replica that is not eligible to become the leader.
     ///
-    /// Each replica also applies retention independently. A lower log start offset therefore does not count against a
-    /// log that has records from the last leader, because those records may be committed.
+    /// The sign of a missed request is a lower log start offset than in `other`. However, retention can cause the same
+    /// difference, because each replica applies retention independently. This method therefore returns false if this
+    /// log has records from the last leader, because those records may be committed.
     private func mayHaveMissedDeletion(appliedBy other: ReplicaLogEnd) -> Bool {
         startOffset < other.startOffset && !hasRecordsOfLastLeader
     }

@@ -88,10 +88,12 @@ struct DeletedTopicCopies {
             (copy.startOffset, identical.count == replicas.count ? 0 : copy.highWatermark)
         }
         let leader = identical.max(by: { rank($0.copy) < rank($1.copy) }) ?? longest
-        // Exclude a replica from the ISR if it has missed a DeleteRecords request, because that replica could later
-        // become leader and serve deleted records. A replica that was in sync when the topic was deleted has applied
-        // every acknowledged DeleteRecords request. If the log start offset of such a replica differs from the leader's
-        // log start offset, the only possible cause is retention, so the replica stays in the ISR.
+        // A replica that has missed a DeleteRecords request must stay out of the ISR, because it could later become
+        // leader and serve deleted records. The ISR therefore accepts only two kinds of replicas:
+        //
+        // - A replica that has the same log start offset as the leader.
+        // - A replica that was in sync when the topic was deleted. Such a replica has applied every acknowledged
+        //   DeleteRecords request, so a different log start offset can only come from retention.
         let isr = identical.filter {
             complete.contains($0.broker) || $0.copy.startOffset == leader.copy.startOffset
         }

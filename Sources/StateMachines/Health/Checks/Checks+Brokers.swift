@@ -61,9 +61,9 @@ extension ClusterHealthData {
         }
     }
 
-    /// Returns the remedies for replacing a broker that is permanently lost. The list is empty if the broker is running
-    /// or if the quorum is lost. The list is also empty if a partition of the broker has no other leader from which the
-    /// records could be copied.
+    /// Returns the remedies for replacing a broker that is permanently lost. The list is empty if the broker is
+    /// running, or if the quorum is lost. The list is also empty unless each of the broker's partitions has a leader on
+    /// another broker, because the records must be copied from these leaders.
     func remedies(toReplace id: BrokerID) -> [Remedy] {
         let hosted = partitions.filter { $0.replicas.contains(id) }
         guard processState(of: id) != .running, !quorum.isLost,
@@ -78,7 +78,8 @@ extension ClusterHealthData {
             }
         }
         let isOnlyAbsentBroker = brokers.allSatisfy { $0.id == id || !$0.isFenced }
-        // Clients could no longer create topics if fewer brokers than the default replication factor remained.
+        // Check that the number of remaining brokers is at least `default.replication.factor`. With fewer brokers,
+        // clients could no longer create topics with the default replication factor.
         let keepsDefault = others.allSatisfy {
             $0.replicaSettings["default.replication.factor"] ?? 0 <= others.count
         }
@@ -220,9 +221,11 @@ extension ClusterHealthData {
         }
     }
 
-    /// Reports the nodes that have a stalled disk or event loop and that are not in the list of brokers, so that
-    /// `brokerProblemFindings` does not cover them. Such a node is either a dedicated controller, or a broker that runs
-    /// the health checks for its own metrics and cannot read its metadata because of the stall.
+    /// Reports each node that has a stalled disk or event loop and is missing from the list of brokers.
+    /// `brokerProblemFindings` reports the stalls of the listed brokers.
+    ///
+    /// Two kinds of node can be missing from the list. The first is a dedicated controller. The second is the broker
+    /// that is running these health checks, if the stall keeps that broker from reading its own metadata.
     var stallFindings: [HealthFinding] {
         observedNodes.compactMap { node in
             guard let stall = node.stall, broker(node.id) == nil else { return nil }

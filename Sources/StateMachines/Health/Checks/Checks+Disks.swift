@@ -68,11 +68,11 @@ extension NodeHealthData {
     package func diskFindings(
         leading: [TopicPartition] = [], uploadedTopic: Identifier? = nil, isRedundant: Bool = false
     ) -> [HealthFinding] {
-        // Name the affected partitions only if every directory is offline or full. Otherwise the node's report does not
-        // show which partitions are affected.
+        // The findings name the affected partitions only if every directory is offline or full. If only some
+        // directories reject writes, the node's health data does not show which partitions are affected.
         let rejectsAllWrites = directories.allSatisfy { $0.state == .offline || $0.isExhausted }
         let release = uploadedTopic.map { [Remedy.releaseUploadedSegments(of: $0)] } ?? []
-        // If the broker has segments that are already in tiered storage, do not suggest a lower retention, because a
+        // Suggest a lower retention only if no local segments are known to be in tiered storage. For a tiered topic, a
         // lower retention would also delete the records in remote storage.
         let deletions: [Remedy] = [.purgeDeletedTopics] + (release.isEmpty ? [.lowerRetention] : [])
         return directories.flatMap { directory -> [HealthFinding] in
@@ -148,13 +148,14 @@ extension DirectoryHealthData {
     private static let lowShare = 0.10
     /// The minimum free bytes and inodes that a broker needs to accept appends and to roll a segment.
     private static let freeMin: (bytes: Int64, inodes: Int64) = (1 << 20, 8)
-    /// A disk with at least this many free bytes is not reported as nearly full, provided that the node's partition
-    /// logs are smaller than the free space. On such a disk, files other than partition logs use most of the space, as
-    /// on a laptop. A shorter retention would therefore not help.
+    /// The number of free bytes that is sufficient even if it is only a small share of the disk.
+    ///
+    /// A disk with this much free space is not reported as nearly full if the node's partition logs are also smaller
+    /// than the free space. In that case, other files use most of the disk, so a shorter retention would not help.
     private static let sufficientFreeBytes: Int64 = 10 << 30
 
-    /// True if the disk check needs the total size of the node's logs to decide whether to report low free space. That
-    /// is the case if the free space is small as a share of the disk, but large in bytes.
+    /// True if less than `lowShare` of the disk is free, but the free space is still at least `sufficientFreeBytes`. In
+    /// that case, the disk check needs the total size of the node's logs to decide whether to report low free space.
     package var needsLogSize: Bool {
         bytes.map { $0.free >= Self.sufficientFreeBytes && $0.freeShare < Self.lowShare } ?? false
     }

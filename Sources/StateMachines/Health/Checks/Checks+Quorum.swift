@@ -211,8 +211,8 @@ extension ClusterHealthData {
         ].compactMap { $0 }
     }
 
-    /// Reports bootstrap servers that belong to another cluster. If such a server is at a broker's advertised address,
-    /// `listenerFindings` reports the server instead.
+    /// Reports the bootstrap servers that belong to another cluster. This finding omits a server whose address is also
+    /// the advertised address of an unfenced broker, because `listenerFindings` already reports that server.
     private var foreignServerFinding: HealthFinding? {
         let advertised = brokers.filter { !$0.isFenced }.map(\.address)
         let foreign = servers.filter {

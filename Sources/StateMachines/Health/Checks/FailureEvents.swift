@@ -1,22 +1,22 @@
 /// The table that classifies a node's log events for the health checks, for example as a failed connection or a failed
 /// background task (decision 0518).
 ///
-/// An error-level event that is not in the table counts as a failed task, and so does a warning whose name ends in
-/// `Failed`. An architecture test requires an entry for every error-level event, so that the author of a new event has
-/// to classify the event.
+/// An event that is not in the table counts as a failed task if it is an error, or if it is a warning whose name ends
+/// in `Failed`. An architecture test requires a table entry for every error event, so that the author of a new error
+/// event has to classify it.
 package enum FailureEvents {
     package enum Place: Hashable, Sendable {
         /// The event reports a failed connection. The event's field `listener` names the listener.
         case listener
-        /// The log event reports a request that has been waiting for at least `stallTime`. The event's field `request`
-        /// names the request's API.
+        /// The log event reports a stalled request, which is a request that the node has not answered within
+        /// `stallTime`. The event's field `request` names the request's API.
         case request
         case task
         case configuration
         /// The log event is not counted as a failure, because the associated `HealthCheck` already reports the cause of
         /// the event. That health check reports the cause for as long as the cause exists.
         case check(HealthCheck)
-        /// The node's process ends after the event.
+        /// The log event reports a fatal failure. The node's process exits after it has logged the event.
         case exit
     }
 
@@ -126,9 +126,12 @@ package enum FailureEvents {
         // Ignore an invalid frame from a peer that has not sent its client software name in ApiVersions. Such a peer is
         // probably not a Kafka client, and its arbitrary bytes only look like the length of an oversized request.
         let isForeign = event == "invalidFrame" && listed == nil && fields["software"] == nil
-        // The result of a TLS handshake depends only on the settings of both parties and on the current time. If other
-        // clients have completed a handshake with the node's current settings, and no certificate is outside its
-        // validity period, then the settings of the failing client are wrong.
+        // Blame the client for a failed TLS handshake if both of these conditions hold:
+        // - Other clients have completed a handshake with the node's current settings.
+        // - The failure is not about a certificate that has expired or is not yet valid.
+        //
+        // Only the client's settings can then be wrong, because a handshake depends only on the node's settings, the
+        // client's settings and the current time.
         let isClientsMistake =
             fields["otherClients"] != nil
             && !["expired", "not yet valid"].contains { cause.contains($0) }

@@ -62,8 +62,8 @@ package struct FailureTolerance: Hashable, Sendable {
     /// The number of additional in-sync replicas that can fail while the partition still accepts writes with
     /// `acks=all`.
     package let writes: Int
-    /// The number of in-sync replicas that can still fail without a loss of committed records. At least one in-sync
-    /// replica must keep running.
+    /// The number of additional in-sync replicas that can fail without a loss of committed records. The count assumes
+    /// that one in-sync replica must survive.
     package let records: Int
 
     /// Combines this value with `other` by taking the smaller `writes` count and the smaller `records` count.

@@ -4,10 +4,12 @@ package import Model
 /// (docs/design/quorum.md). It lists the brokers that wait for the confirmation. It also lists the committed records
 /// that these brokers have removed from their partition logs and kept on disk for the operator.
 package struct RecoveryConfirmation: Sendable {
-    /// The brokers that have suspended all deletion of records until the operator confirms the quorum recovery.
+    /// The brokers that are waiting for the operator to confirm the recovery of the metadata quorum. These brokers
+    /// delete no records until then.
     package private(set) var examined: Set<BrokerID> = []
-    /// Descriptions of the committed records that the brokers in `examined` have moved out of their partition logs, and
-    /// therefore no longer serve. If a broker is still listing such records, an additional entry says so.
+    /// Descriptions of the committed records that the brokers in `examined` no longer serve, because the brokers have
+    /// removed these records from their partition logs. The list also has a warning for each broker that has not
+    /// finished reporting its removed records.
     package private(set) var unservedRecords: [String] = []
 
     package init(_ nodes: [NodeHealthData]) {

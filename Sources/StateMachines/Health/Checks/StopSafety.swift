@@ -35,8 +35,8 @@ package struct StopSafety: Sendable {
     ) {
         (self.cluster, self.lostNodes) = (cluster, lostNodes)
         self.caughtUpVoters = caughtUpVoters.subtracting(lostNodes)
-        // If `observingNode` is set, a node is checking the stop safety for its own readiness probe. That node does not
-        // contact the other brokers, so it assumes that every unfenced broker is running.
+        // If `observingNode` is set, that node's readiness probe is checking whether nodes can be stopped safely. The
+        // probe does not contact the other brokers, so it assumes that every unfenced broker is running.
         let running = cluster.brokers.filter {
             !$0.isFenced && ($0.reachability == .reachable || cluster.observingNode != nil)
         }

@@ -51,7 +51,7 @@ package enum HealthCheck: String, CaseIterable, Sendable {
     case clientThrottled = "client-throttled"
     case hangingTransaction = "hanging-transaction"
 
-    // Records.
+    // Records that are lost, damaged or removed from a log.
     case lostRecords = "lost-records"
     case missingRecords = "missing-records"
     case corruptRecords = "corrupt-records"

@@ -70,7 +70,8 @@ public struct HealthFinding: Hashable, Sendable {
         self.init(unverifiedID: check.rawValue, problem, reason: reason, remedies: remedies)
     }
 
-    /// Creates a finding about a partition or a group whose progress is unknown.
+    /// Creates a finding which reports that `martlet explain` could not determine whether a partition or a consumer
+    /// group is making progress.
     package init(
         unverifiedProgress check: ProgressCheck, _ problem: String, reason: String,
         remedies: [Remedy]

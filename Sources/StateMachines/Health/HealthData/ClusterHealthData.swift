@@ -17,9 +17,11 @@ package struct ClusterHealthData: Sendable {
     package var clusterID: String
     /// The time at which this health data was collected, according to the wall clock of the collecting process.
     package var now: Timestamp
-    /// The node that has collected this health data for its own metrics, or nil if a process outside the cluster has
-    /// collected the data. A node reports only its own problems in its metrics. The quorum leader is an exception,
-    /// because it also reports the problems of the voters.
+    /// The node that has collected this health data in order to compute its own metrics. The value is nil if a process
+    /// outside the cluster has collected the data.
+    ///
+    /// A node's metrics report only the problems of that node. The quorum leader's metrics additionally report the
+    /// problems of the voters.
     package var observingNode: BrokerID?
     /// The registered brokers, sorted by ID.
     package var brokers: [BrokerHealthData] = []
@@ -106,7 +108,7 @@ package struct BrokerHealthData: Sendable {
     package var problem: String?
     /// The age of the broker's metadata if that metadata is stale, and otherwise nil.
     package var staleMetadataAge: Duration?
-    /// The values of the configs in `replicaSettingNames`, as far as they are known.
+    /// The broker's value for each config in `replicaSettingNames`. A config whose value is unknown has no entry.
     package var replicaSettings: [String: Int] = [:]
     /// The error that prevented reading `replicaSettings` from an Apache Kafka broker.
     package var replicaSettingsFailure: String?

@@ -8,7 +8,7 @@ package struct Failure: Hashable, Sendable {
         case listener, api
         /// A write to a partition has failed.
         case partition
-        /// A background task.
+        /// A background task has failed.
         case task
         /// The node could not apply its dynamic configs. The failure is reported until the node next tries to apply the
         /// configs.

@@ -11,7 +11,8 @@ package struct LogGrowth: Hashable, Sendable {
 
     /// The bytes that are expected to be appended to the logs during `period`.
     private var appended = 0.0
-    /// The part of `appended` that remains after retention has deleted the old segments.
+    /// The expected growth of the logs in bytes during the forecast period, after retention has deleted the old
+    /// segments.
     private var retained = 0.0
 
     package init() {}

@@ -25,7 +25,7 @@ package struct MirrorHealthData: Hashable, Sendable {
         package var cutAge: Duration?
     }
 
-    /// The coordinator's description of a mirror.
+    /// The state of a cluster mirror, as reported by the broker that coordinates the mirror.
     package struct Progress: Hashable, Sendable {
         package let bootstrapServers: String
         package var topics: [Topic] = []
@@ -86,9 +86,9 @@ extension MirrorHealthData.Topic {
         // The lag is unknown if the source cluster is unreachable, because the last known end offsets of the source
         // partitions may be outdated.
         lag = isSourceReachable ? topic.partitions.map(\.lag).total : nil
-        // A negative `lagMs` means that the partition is not being copied. In that case, use the age of the mirror's
-        // cut, which is the set of offsets to which a failover truncates. When the cut was computed, the partition had
-        // all records of the source.
+        // A negative `lagMs` means that the partition is not being copied. In that case, estimate the lag as the time
+        // since the mirror last computed the offsets for a failover (`cutAge`). At that time, the partition was up to
+        // date with the source cluster.
         lagTime = topic.partitions.compactMap { partition -> Duration? in
             partition.lagMs < 0 ? cutAge : .milliseconds(partition.lagMs)
         }.max()
@@ -109,7 +109,8 @@ extension [Int64?] {
 }
 
 extension ClusterHealthData {
-    /// The observed brokers that are neither fenced nor isolated. The other brokers have stale metadata.
+    /// The health data of the brokers whose metadata is current. A broker has stale metadata if it is fenced or cannot
+    /// reach the active controller.
     var nodesWithCurrentMetadata: [NodeHealthData] {
         observedNodes.filter { node in
             broker(node.id).map { !$0.isFenced && !$0.isIsolated } ?? false

@@ -1,8 +1,8 @@
 package import Model
 
-/// The health data that a node reports about itself, such as the state of its disks and certificates. A broker returns
-/// the data in a Martlet-specific tagged field of DescribeLogDirs. A dedicated controller returns the data in the same
-/// tagged field of DescribeQuorum.
+/// The health data that a node reports about itself, such as the state of its disks and certificates. The node sends
+/// the data in a Martlet-specific tagged field. A broker adds that field to its DescribeLogDirs response, and a
+/// dedicated controller adds it to its DescribeQuorum response.
 package struct NodeHealthData: Hashable, Sendable {
     /// The tag of the tagged field with which a request asks for a node's health data. The response carries the data as
     /// JSON in a tagged field with the same tag.
@@ -19,8 +19,8 @@ package struct NodeHealthData: Hashable, Sendable {
         package let listener: String
         /// The earliest expiry among the listener's certificate and the certificates that have signed it.
         package let expiresAt: Timestamp
-        /// The latest start of validity among the listener's certificate and the certificates that have signed it, or
-        /// nil if that time is unknown.
+        /// The latest `notBefore` time (start of the validity period) in the listener's certificate chain, or nil if
+        /// that time is unknown.
         package let validFrom: Timestamp?
         /// The total length of the validity period of the certificate that expires at `expiresAt`, or nil if that
         /// length is unknown.
@@ -40,7 +40,7 @@ package struct NodeHealthData: Hashable, Sendable {
         package let broker: BrokerID
         /// The log directory whose disk is slow, or nil if the network link to the broker is slow.
         package let path: String?
-        /// The time that the replicas take to acknowledge records if they use the slow disk or network link. For
+        /// `latency` is the time that the replicas on the slow disk or network link take to acknowledge records. For
         /// comparison, `reference` is the time that the other replicas take.
         package let latency: Duration
         package let reference: Duration
@@ -101,14 +101,14 @@ package struct UnreachablePeer: Hashable, Sendable {
     package enum Listener: String, CaseIterable, Sendable {
         /// The inter-broker listener, which the other brokers probe.
         case broker
-        /// The controller listener, which the other voters probe.
+        /// The controller listener. The other voters test whether they can connect to this listener.
         case controller
     }
 
     package let id: BrokerID
     package let listener: Listener
     package let address: String
-    /// The error of the latest probe.
+    /// The error of the latest attempt to connect to the peer.
     package let cause: String
 
     package init(id: BrokerID, listener: Listener, address: String, cause: String) {
@@ -154,7 +154,7 @@ package struct Capacity: Hashable, Sendable {
     var freeShare: Double { Double(free) / Double(max(total, 1)) }
 }
 
-/// The writes or the reads of a partition that have been failing continuously on a broker.
+/// An ongoing failure on a broker: either the writes to a partition or the reads from a partition keep failing.
 package struct FailingRequests: Hashable, Sendable {
     package enum Operation: String, CaseIterable, Sendable {
         case write, read
@@ -163,7 +163,7 @@ package struct FailingRequests: Hashable, Sendable {
     package let partition: TopicPartition
     package let operation: Operation
     package let duration: Duration
-    /// The latest error, or another description of the failure.
+    /// A description of why the latest read or write has failed, such as its error.
     package let cause: String
 
     package init(partition: TopicPartition, operation: Operation, duration: Duration, cause: String)
@@ -194,8 +194,12 @@ package struct FailingService: Hashable, Sendable {
 ///
 /// The report has one line for each category (`impact`). `entries` is the number of incidents in that category.
 package struct SetAsideSummary: Hashable, Sendable {
-    /// The category of the affected records: `committed`, `possibly-committed`, `no-loss`, `lost`, `missing`, `corrupt`
-    /// or `unconfirmed`.
+    /// The category of this line of the report:
+    ///
+    /// - `committed`, `possibly-committed`, `no-loss` or `lost`: How severe the removal or loss of the records is (see
+    ///   `SetAsideImpact`).
+    /// - `missing` or `corrupt`: The records are damaged and have not been repaired yet.
+    /// - `unconfirmed`: The broker deletes no records until an operator confirms a quorum recovery.
     package let impact: String
     package let entries: Int
     package let bytes: Int64
@@ -223,17 +227,17 @@ package struct SetAsideSummary: Hashable, Sendable {
     var line: String { "\(impact)\t\(entries)\t\(bytes)\t\(examples)" }
 
     /// The partitions that `examples` names. More partitions may be affected, because `examples` describes only the
-    /// oldest entries.
+    /// oldest incidents in which records were lost, damaged or moved out of a log.
     var partitions: [TopicPartition] {
         examples.split(separator: ",").compactMap { example in
             example.split(separator: " ").first.flatMap { TopicPartition(parsing: String($0)) }
         }
     }
 
-    /// True if this entry of the node's health summary reports that the broker has suspended all deletion of records.
-    /// The deletion resumes when the operator confirms the quorum recovery (docs/design/quorum.md).
+    /// True if this summary reports that the broker has suspended all deletion of records after a quorum recovery. The
+    /// deletion resumes when the operator confirms the recovery (docs/design/quorum.md).
     ///
-    /// If this value is true, `entries` has a special meaning: it is the number of log directories that the broker has
-    /// not scanned yet.
+    /// In such a summary, the property `entries` holds the number of log directories that the broker has not scanned
+    /// yet.
     var reportsDeletionHold: Bool { impact == "unconfirmed" }
 }

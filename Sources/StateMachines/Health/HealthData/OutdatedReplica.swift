@@ -1,9 +1,10 @@
 package import Model
 internal import TextFormats
 
-/// A replica that may still have deleted or aborted records, and whose log is not currently being rebuilt from the
-/// leader (decision 0350). A replica becomes outdated if the leader's compaction removes tombstones or transaction
-/// markers before the replica has fetched them.
+/// An outdated replica that is not currently rebuilding its log from the leader (decision 0350).
+///
+/// A replica becomes outdated if the leader's compaction removes tombstones or transaction markers before the replica
+/// has fetched them. The replica may then still contain records that were deleted or aborted.
 package struct OutdatedReplica: Hashable, Sendable {
     package let partition: TopicPartition
     /// The reason why the replica is not being rebuilt.

@@ -38,8 +38,8 @@ package struct RequestFailureTracker: Sendable {
     private var coordinatorStreak: Streak?
     /// The quota throttle that ends last, among the recorded throttles that last at least `blockingThrottleTime`.
     private var throttle: (end: Instant, failure: FailingService)?
-    /// The high watermarks of the leader partitions that have uncommitted records, by the index of the event loop that
-    /// serves these partitions.
+    /// The high watermark of each partition that this broker leads and that has records above its high watermark. The
+    /// outer key is the index of the event loop that serves the partition.
     private var uncommitted: [Int: [TopicPartition: Offset]] = [:]
 
     package init() {}

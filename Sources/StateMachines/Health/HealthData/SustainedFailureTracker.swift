@@ -13,15 +13,14 @@ package struct SustainedFailure: Hashable, Sendable {
     package var isOutage = false
 }
 
-/// The state machine that decides which of a node's failures have lasted long enough to be reported, whatever their
-/// cause (decision 0518).
+/// The state machine that decides which of a node's failures have lasted long enough to be reported (decision 0518). It
+/// works for failures of any cause.
 ///
-/// A *streak* is a series of failures of the same component, such as one listener or one API. The failures of a streak
-/// also have the same *origin*, which is the party that is probably at fault.
+/// The tracker groups failures by component, such as one listener or one API, and by *origin*, which is the party that
+/// is probably at fault. A series of failures with the same component and origin is a *streak*.
 ///
-/// The tracker reports a streak only if a minimum share of the component's connections, requests or other attempts
-/// fails. That minimum depends on the origin. The tracker counts a component's attempts only while the component has a
-/// streak.
+/// During a streak, the tracker also counts all of the component's attempts, such as connections or requests. It
+/// reports the streak only if a minimum share of these attempts fails. Each origin has its own minimum share.
 package struct SustainedFailureTracker: Sendable {
     /// How long a series of failures must last before it is reported. A normal failover takes less time. The series
     /// must also have at least `countMin` failures.
@@ -35,8 +34,8 @@ package struct SustainedFailureTracker: Sendable {
     static let hostsMin = 3
     /// How long a listener counts as serving clients after its latest Produce or Fetch request.
     static let servingTime = Duration.seconds(10)
-    /// The maximum number of series of failures that are tracked for each `Failure.Scope`. Further failures are ignored
-    /// until a series has ended.
+    /// The maximum number of ongoing series of repeated failures (`Streak`) that the tracker stores for each
+    /// `Failure.Scope`. At this limit, the tracker ignores a failure that would start a new series.
     static let streaksMax = 100
     /// The maximum length of a failure's cause, in characters. The limit is needed because a cause can contain text
     /// that a client has sent.
@@ -54,8 +53,8 @@ package struct SustainedFailureTracker: Sendable {
         var count = 0
         var hosts: Set<String> = []
         var share: RecentShare
-        /// The number of failed requests that `recordRequests` still has to subtract from the request totals that it
-        /// receives. These totals include the failed requests, which must not count as successes.
+        /// The number of failed requests that `recordRequests` has not subtracted yet. That method receives the total
+        /// number of requests, and subtracts the failed requests to get the number of successful requests.
         var uncountedRequests = 0
     }
 
@@ -171,9 +170,9 @@ extension SustainedFailureTracker.Streak {
         }
     }
 
-    /// True if this series of failures must be reported. Normally, the failures must be frequent enough and must have
-    /// lasted long enough. If the node itself is at fault, a single failure is enough. That exception does not apply to
-    /// failed connections to a listener.
+    /// True if this series of failures must be reported. If the node itself is at fault, a single failure is enough,
+    /// unless the failure is a failed connection to a listener. In all other cases, the failures must be frequent
+    /// enough and must have lasted long enough.
     fileprivate var isSustained: Bool {
         if failure.origin == .node, failure.scope != .listener { return true }
         return hasRequiredShare && count >= SustainedFailureTracker.countMin

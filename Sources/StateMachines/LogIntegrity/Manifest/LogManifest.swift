@@ -32,24 +32,27 @@ public struct LogManifest: Hashable, Sendable {
             if Self.areOrdered(spans) { return }
         }
         dropBody()
-        // Each manifest entry (span) stores only its end, and starts where the previous entry ends. The older entries
-        // were just discarded, so the start of the first remaining entry is unknown. Mark that entry as unverified,
-        // because it could wrongly seem to begin at the start of its segment.
+        // A manifest entry (span) stores only its end position, and starts where the previous entry ends. The older
+        // entries were just discarded, so the start of the first remaining entry is unknown. Mark that entry as
+        // unverified. Otherwise, the entry would be assumed to start at the beginning of its segment, which may be
+        // wrong.
         if head.recentSpans[0].end.position > 0 { self.head.recentSpans[0].kind = .unverified }
     }
 
-    /// The runs of batches that the log must contain according to this manifest, in ascending order.
+    /// The ranges of consecutive record batches that the log must contain according to this manifest, in ascending
+    /// order.
     public var spans: [LogSpan] { body[head.body.claimed] + head.recentSpans }
 
-    /// The end of the last run of batches that the manifest's body requires the log to contain, or nil if the body
-    /// requires no batches. The body is the part of the manifest file that lists the log's older batches.
+    /// The position after the last batch that the log must contain according to the manifest's body. The body is the
+    /// part of the manifest file that lists the log's older batches. The value is nil if the body requires no batches.
     public var bodyEnd: LogPoint? { body[head.body.claimed].last?.end }
 
-    /// Records in the manifest that the log is synced up to the end of `last`, which is a span (a run of batches). This
-    /// call may also lower the recorded position.
+    /// Records in the manifest that the log is synced up to the end of `last`. That position may be lower than the
+    /// previously recorded position.
     ///
-    /// The new spans go into the fixed-size head of the manifest file. If they do not all fit, the manifest omits the
-    /// newest spans until the rest of the file (the body) is rewritten.
+    /// The manifest lists the synced batches as spans, which are runs of consecutive batches. This method adds the new
+    /// spans to the fixed-size head of the manifest file. If the head is full, the newest spans are omitted until the
+    /// rest of the file is rewritten.
     ///
     /// - Parameter earlier: Returns the log's spans that end after the given point and before the end of `last`.
     public mutating func claim(upTo last: LogSpan, earlier: (_ after: LogPoint?) -> [LogSpan]) {
@@ -61,30 +64,33 @@ public struct LogManifest: Hashable, Sendable {
         head.unlistedEnd = max(head.unlistedEnd, last.end.offset)
     }
 
-    /// Records that the log no longer has to contain the segments whose base offset is below `segment`.
+    /// Removes the segments whose base offset is below `segment` from the manifest's list of segments that the log must
+    /// contain.
     ///
-    /// The manifest has two parts, a head and a body. This method updates only the body. Call `claim` afterwards to
-    /// update the head.
+    /// The manifest describes the log's older batches in its body, and the newer batches in its head. This method
+    /// updates only the body. Call `claim(upTo:earlier:)` afterwards to update the head.
     public mutating func withdraw(below segment: Offset) {
         let claimed = head.body.claimed
         let count = body[claimed].prefix { $0.end.segment < segment }.count
         head.body.claimed = claimed.lowerBound + count..<claimed.upperBound
     }
 
-    /// Removes spans (runs of batches) from the end of the manifest's body, until `isRemoved` returns false for a span.
+    /// Removes spans from the end of the manifest's body for as long as `isRemoved` returns true. A span is a run of
+    /// record batches.
     ///
-    /// The manifest lists the log's older spans in its body, and the newer spans in its head. Call `claim` afterwards
-    /// to update the head.
+    /// The manifest has two parts: the body lists the log's older spans, and the head lists the newer spans. This
+    /// method updates only the body. Call `claim` afterwards to update the head.
     public mutating func removeBodySpans(where isRemoved: (LogSpan) -> Bool) {
         while let last = body[head.body.claimed].last, isRemoved(last) {
             head.body.claimed = head.body.claimed.dropLast()
         }
     }
 
-    /// Replaces the manifest's body with `spans`, which must already be durable.
+    /// Replaces the manifest's body with `spans`, which must already be durable. A span describes a sequence of
+    /// consecutive record batches.
     ///
-    /// A span is a run of batches. The manifest lists the log's older spans in its body, and the newer spans in its
-    /// head. Call `claim` afterwards to update the head.
+    /// The manifest has two parts: the body lists the log's older spans, and the head lists the newer spans. After this
+    /// method, call `claim(upTo:earlier:)` to update the spans in the head.
     public mutating func replaceBody(_ spans: [LogSpan], at reference: ManifestHead.BodyReference) {
         (body, head.body) = (spans, reference)
     }

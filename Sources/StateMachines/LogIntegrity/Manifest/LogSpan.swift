@@ -46,7 +46,7 @@ public struct LogSpan: Hashable, Sendable {
         mix(mix(1, batch.baseOffset.rawValue), Int64(batch.partitionLeaderEpoch.rawValue))
     }
 
-    /// Returns the sum of the hashes of transaction index entries.
+    /// Hashes each transaction index entry in `transactions`, and returns the sum of the hashes.
     public static func digest(of transactions: some Sequence<AbortedTransaction>) -> UInt64 {
         transactions.reduce(0) { sum, entry in
             let offsets = [entry.firstOffset, entry.lastOffset, entry.lastStableOffset]
@@ -80,8 +80,10 @@ public struct LocatedSpan: Hashable, Sendable {
         if case .sparse(let digest) = kind { digest } else { nil }
     }
 
-    /// Returns true if the offsets, the size and the leader epoch of `batch` are consistent with this span, given that
-    /// the batch starts at `point`. `point` must be in this span. This method does not check the span's digest.
+    /// Returns true if `batch` can be part of this run of batches, judging by its offsets, size and leader epoch. This
+    /// method does not check the hash in `digest`.
+    ///
+    /// - Parameter point: The place in the log at which the batch starts. It must lie within this run of batches.
     public func permits(_ batch: RecordBatchHeader, at point: LogPoint) -> Bool {
         guard batch.baseOffset >= point.offset, batch.nextOffset <= end.offset,
             point.position + batch.sizeInBytes <= end.position
@@ -163,7 +165,8 @@ public struct SegmentSpans: Hashable, Sendable {
         }
     }
 
-    /// Extends this description of the segment up to `point`, and marks the newly covered batches as not yet verified.
+    /// Appends a span (a run of batches) that ends at `point`, and marks that span as not yet verified. Does nothing if
+    /// the existing spans already reach `point`.
     public mutating func appendUnverified(upTo point: LogPoint) {
         if point.position > end.position { add(.unverified, upTo: point) }
     }
@@ -173,12 +176,12 @@ public struct SegmentSpans: Hashable, Sendable {
         all.append(LogSpan(kind, end: point))
     }
 
-    /// Truncates this list of spans at `point`. A span describes a run of batches in the segment. Afterwards, the
-    /// caller must call `setAborted`, which recomputes each span's hash of its aborted transactions.
+    /// Truncates this list of spans (runs of batches) at `point`. The caller must then call `setAborted` to recompute
+    /// the hashes of the aborted transactions.
     ///
-    /// - Parameter removedDigest: Used only if `point` is inside a span with offset gaps. The value is the sum of the
-    ///   hashes (`LogSpan.digest(of:)`) of the batches that this span loses. If the value is nil, the shortened span is
-    ///   marked as `unverified`.
+    /// - Parameter removedDigest: Needed only if `point` splits a span that has offset gaps. Pass the sum of the hashes
+    ///   (`LogSpan.digest(of:)`) of the batches that are cut off that span. Pass nil to mark the rest of that span as
+    ///   `unverified`.
     public mutating func truncate(to point: LogPoint, removedDigest: UInt64?) {
         guard let span = span(at: point.position) else { return }
         all.removeSubrange(index(at: point.position)...)
@@ -200,8 +203,9 @@ public struct SegmentSpans: Hashable, Sendable {
         all[index].abortedDigest &+= LogSpan.digest(of: CollectionOfOne(transaction))
     }
 
-    /// Recomputes the `abortedDigest` of each span (run of batches) from the entries of the segment's transaction
-    /// index. A transaction whose abort marker lies after the last span is ignored.
+    /// Recomputes each span's checksum of its aborted transactions (`abortedDigest`). A span is a run of consecutive
+    /// batches. `transactions` must be the entries of the segment's transaction index. A transaction is ignored if its
+    /// abort marker lies after the last span.
     public mutating func setAborted(_ transactions: [AbortedTransaction]) {
         for index in all.indices { all[index].abortedDigest = 0 }
         for transaction in transactions { addAborted(transaction) }

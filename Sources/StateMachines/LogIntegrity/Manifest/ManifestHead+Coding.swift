@@ -94,8 +94,8 @@ extension ManifestHead.BodyReference {
 
     /// Encodes `spans` (runs of record batches) as the body of a log's manifest file.
     ///
-    /// - Returns: The encoded bytes, and a reference that describes these bytes. The reference marks all spans as
-    ///   valid. Its `position`, which is the body's position in the file, is left at zero.
+    /// - Returns: The encoded body, and a `BodyReference` with the body's checksum and span count. The reference's
+    ///   range of valid spans (`claimed`) covers all of `spans`. The reference's file position is left at zero.
     public static func encode(_ spans: [LogSpan]) -> (reference: Self, bytes: SharedBytes) {
         var writer = ByteWriter(capacity: spans.count * LogSpan.encodedSize)
         for span in spans { span.encode(to: &writer) }

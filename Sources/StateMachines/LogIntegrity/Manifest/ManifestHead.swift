@@ -31,8 +31,9 @@ public struct ManifestHead: Hashable, Sendable {
     }
     /// The base offset of the newest segment that has been at least partly synced since the log's latest truncation.
     ///
-    /// `syncedPoint` can still be in an earlier segment. That happens if `ManifestHead` has no space left to list all
-    /// newly synced batches.
+    /// This segment can be newer than the segment of `syncedPoint`, which is the end of the synced batches that the
+    /// manifest file lists. The reason is that `ManifestHead` has a fixed size, and cannot always list all newly synced
+    /// batches.
     public var lastSyncedSegment = Offset.zero
     /// The earliest offset that consumers may read.
     public var startOffset = Offset.zero
@@ -50,19 +51,21 @@ public struct ManifestHead: Hashable, Sendable {
     /// True if this log was rebuilt, which means that it was copied from the leader to replace the replica's previous
     /// log. The broker must then keep the previous log's files for an operator instead of deleting them.
     public var isRebuilt = false
-    /// The end offset of the last appended batch that follows an offset gap, or zero if there is no such batch. The log
-    /// sets this value before it writes such a batch. Recovery can then accept the gap as valid even if the manifest
-    /// does not list the batch yet.
+    /// The end offset of the batch that directly follows the log's latest offset gap, or zero if the log has had no
+    /// gap. The log updates this value before it writes a batch after a gap. The value tells recovery that the gap is
+    /// valid, even if the manifest does not list the batch yet.
     public var gapEnd = Offset.zero
-    /// The offset below which recovery accepts every offset gap as valid, even if the manifest does not list the
-    /// batches around the gap.
+    /// Log recovery accepts every offset gap below this offset as valid. Recovery accepts such a gap even if the
+    /// manifest has no information about the batches before and after the gap.
     public var unlistedEnd = Offset.zero
     /// The offset range in which a compaction or a repair has begun to replace segments. The manifest may still
     /// describe the old segments, so recovery does not compare the segments in this range with the manifest.
     public var swapRange: Range<Offset>?
-    /// The offset range with gaps between segments that recovery had to accept without a manifest. Each gap may come
-    /// from compaction or from a lost segment. The value becomes nil once a comparison with another replica has shown
-    /// that the gaps are valid.
+    /// An offset range that covers all unconfirmed offset gaps between segments, or nil if there are none.
+    ///
+    /// A gap is unconfirmed if recovery found it while the log had no manifest. Recovery then cannot tell whether
+    /// compaction or a lost segment has caused the gap. The value becomes nil once a comparison with another replica
+    /// has shown that no records were lost.
     public var unconfirmedOffsets: Range<Offset>?
     /// The log directory whose journal may have the only durable copy of the log's newest batches. The zero ID means
     /// that the manifest names no journal for this log.
@@ -72,11 +75,13 @@ public struct ManifestHead: Hashable, Sendable {
     /// so that the topic can be undeleted.
     public var retained: DeletedLogState?
     public var body = BodyReference()
-    /// The log's newest spans (runs of batches). The older spans are stored in the manifest's body. This list is never
-    /// empty.
+    /// The log's newest spans. A span describes a sequence of adjacent batches in a segment. This list is never empty.
+    /// The older spans are stored in a separate part of the manifest file (see `body`).
     public var recentSpans: [LogSpan]
 
-    /// Creates the manifest head of an empty log that starts at `segment`.
+    /// Creates the header of the manifest file for an empty log.
+    ///
+    /// - Parameter segment: The base offset of the log's first segment.
     public init(logID: LogIdentity, startingAt segment: Offset) {
         self.logID = logID
         recentSpans = [LogSpan(emptyAt: segment)]
@@ -85,9 +90,9 @@ public struct ManifestHead: Hashable, Sendable {
     /// The point in the log up to which the segment files are known to have been synced.
     public var syncedPoint: LogPoint { recentSpans[recentSpans.count - 1].end }
 
-    /// The point in the log at which journal replay starts. Replay must skip this log's journal entries before that
-    /// point, because their byte positions may no longer be valid: a compaction or a repair may have replaced the
-    /// segments to which these entries refer.
+    /// The position in the log from which journal replay may write batches to the segments. Replay must skip the
+    /// journal entries for earlier positions. A compaction or a repair may have replaced the segments there, so the
+    /// byte positions in those entries may no longer be valid.
     public var replayStart: LogPoint {
         syncedPoint.segment < lastSyncedSegment ? LogPoint(startOf: lastSyncedSegment) : syncedPoint
     }

@@ -8,13 +8,14 @@ public struct ReplicaHealth: Hashable, Sendable {
     public struct Loss: Hashable, Sendable {
         /// The highest log end offset that the log is known to have had before it lost records.
         public var provenEnd: Offset
-        /// The start of an offset range whose records are readable but may differ from the leader's records, or nil if
-        /// the log has no such range. The range ends at `provenEnd`. Any state that is derived from these records may
-        /// also differ from the leader's state. A follower keeps these records until it has replaced its log with a
-        /// copy of the leader's log.
+        /// The first offset of the records that are readable but may differ from the leader's records, or nil if the
+        /// log has no such records. These unreliable records end at the offset `provenEnd`.
+        ///
+        /// Any state that is derived from these records is unreliable too. A follower keeps these records until it has
+        /// replaced its log with a copy of the leader's log.
         public var unreliableOffset: Offset?
-        /// True if the journal of the log directory was missing or corrupt. The log may then have lost records beyond
-        /// `provenEnd` too.
+        /// True if the journal of the log directory was missing or corrupt. In that case, the log may have been longer
+        /// than its last known end offset (`provenEnd`), so records above that offset may be lost too.
         public var isJournalLost: Bool
 
         public init(provenEnd: Offset, unreliableOffset: Offset? = nil, isJournalLost: Bool = false)
@@ -124,10 +125,10 @@ public struct ReplicaHealth: Hashable, Sendable {
 
     /// Returns the first damaged offset range at which a read from `offset` must stop.
     ///
-    /// - Parameter isReadCommitted: True for a `read_committed` consumer. Such a consumer must stop earlier, at the
-    ///   first record of any transaction whose commit or abort marker may be in a damaged range.
-    /// - Parameter stopsAtGaps: True if the read must also stop at the `unconfirmedGaps`, which are offset gaps that
-    ///   may be lost segments. For a `read_committed` consumer, the unreadable range of such a gap starts at offset 0.
+    /// - Parameter isReadCommitted: True for a `read_committed` consumer. If the marker of a transaction may be in a
+    ///   damaged range, such a consumer must already stop at the first record of that transaction.
+    /// - Parameter stopsAtGaps: True to also stop at each offset gap where a segment may have been lost
+    ///   (`unconfirmedGaps`). A `read_committed` consumer then cannot read the records before the gap either.
     public func firstUnreadableRange(from offset: Offset, isReadCommitted: Bool, stopsAtGaps: Bool)
         -> CorruptRange?
     {
@@ -156,7 +157,7 @@ public struct DamagedRange: Hashable, Sendable {
     }
 
     public let cause: Cause
-    /// The damaged offsets. The log start offset may lie within them.
+    /// The range of the damaged offsets. The range may begin below the log start offset.
     public let offsets: Range<Offset>
     /// The offset at which `read_committed` consumers must stop. The damaged range may contain commit or abort markers,
     /// so the outcome of some transactions may be unknown. The value is the first offset of the oldest such

@@ -24,7 +24,8 @@ public struct RecoveryEvidence: Sendable {
         /// Recovery truncates the log at the first corrupt batch above the recovery point. Any intact replica then has
         /// a longer log than this replica, so a leader election prefers the intact replica.
         case endAtCorruption
-        /// Recovery truncates the log at the first damage or offset gap of any kind, as Raft requires.
+        /// Recovery truncates the log at the first damaged batch or at the first offset gap, whichever comes first.
+        /// Raft requires this behavior.
         case endAtAnyDamage
     }
 
@@ -42,9 +43,10 @@ public struct RecoveryEvidence: Sendable {
     /// The highest log end offset that is known to have been durable, according to a source other than the manifest and
     /// the checkpoint files. The log directory's journal is such a source.
     public var durableEnd = Offset.zero
-    /// The end offset of the acknowledged records that the log may have lost, according to the log directory's journal.
-    /// The value is zero if records may be lost but their end offset is unknown. The value is nil if the journal shows
-    /// no loss.
+    /// The offset below which the log may have lost acknowledged records, according to the log directory's journal.
+    ///
+    /// - Nil means that the journal shows no loss.
+    /// - Zero means that records may be lost, but that their offsets are unknown.
     public var lostEnd: Offset?
     /// The log directories whose journals the broker has replayed during its current startup, or nil if the broker
     /// opens the log after the startup has finished.
@@ -67,18 +69,19 @@ public struct SegmentExamination: Hashable, Sendable {
     public let fileSize: Int?
     /// The base offset of the next segment, or nil for the last segment.
     public let nextSegment: Offset?
-    /// The runs of batches that the segment must contain according to the log's manifest. If the manifest lists no
-    /// batches for the segment, the value describes an empty segment.
+    /// The ranges of batches that the log's manifest file lists for this segment. The segment must contain these
+    /// batches. If the manifest lists no batches for the segment, the value has a single empty range.
     public let claims: SegmentSpans
     /// True if recovery can accept the segment without reading its batches.
     public let isTrusted: Bool
     /// The offset from which recovery must read and verify the segment's batches.
     public let scanStart: Offset
-    /// The limit for offset gaps between batches that the log's manifest file does not list. Recovery accepts such a
-    /// gap only if the batch after the gap ends at or below this offset.
+    /// The offset up to which recovery accepts offset gaps between batches. The batch after a gap must end at or below
+    /// this offset. This rule applies only to batches that the log's manifest file does not list.
     public let gapEnd: Offset
-    /// The offset below which all batches of the log are known to have been synced to disk. Later batches may exist
-    /// only in the page cache, so recovery writes them again.
+    /// The offset below which all batches of the log are known to have been synced to disk. Batches at higher offsets
+    /// may exist only in the page cache. Recovery therefore rewrites those batches in place, so that the next sync
+    /// makes them durable.
     public let provenEnd: Offset
     /// The offset below which the batches are known to have been durable. Invalid bytes below this offset are
     /// corruption, and cannot be a torn write.
@@ -91,7 +94,8 @@ public struct SegmentScan: Hashable, Sendable {
     public enum Remainder: Hashable, Sendable {
         /// The bytes may be an incomplete write that a power failure has interrupted.
         case tornWrite
-        /// The bytes after the last valid batch are corrupt. An interrupted write cannot have produced these bytes.
+        /// The bytes after the segment file's last valid batch are corrupt. They cannot be the result of an interrupted
+        /// write.
         case corrupt
     }
 
@@ -100,7 +104,8 @@ public struct SegmentScan: Hashable, Sendable {
     public var end: LogPoint
     /// The corrupt ranges whose offsets are known, in ascending order.
     public var damage: [SegmentDamage]
-    /// The assessment of the bytes after `end`, or nil if the file ends at `end`.
+    /// Whether the invalid bytes after `end` may be a torn write or must be corruption. The value is nil if the file
+    /// ends at `end`.
     public var remainder: Remainder?
 
     public init(end: LogPoint, damage: [SegmentDamage] = [], remainder: Remainder? = nil) {

@@ -25,7 +25,7 @@ public struct RecoveryPlan: Hashable, Sendable {
 
     public init() {}
 
-    /// True if recovery has found no lost records and no corrupt batches that remain in the log.
+    /// True if the recovered log has lost no records and contains no corrupt batches.
     public var isWhole: Bool { loss == nil && missing.isEmpty && damage.isEmpty }
 
     /// Records an offset gap that a lost segment file may have caused. The range `unconfirmedOffsets` is extended to
@@ -36,7 +36,7 @@ public struct RecoveryPlan: Hashable, Sendable {
     }
 }
 
-/// The reason why recovery does not open a damaged log that has no other replica.
+/// A reason for which recovery refuses to open a damaged log. These reasons apply to logs that have no other replica.
 public enum RecoveryRejection: Hashable, Sendable {
     /// No file has the records at these offsets.
     case missingRecords(Range<Offset>)
@@ -51,7 +51,7 @@ public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
     /// A compaction or a repair was interrupted while it was replacing segments. Recovery therefore accepts the
     /// affected segments without comparing them with the manifest.
     case swapAdopted
-    /// Recovery has found old segments that the manifest no longer lists. These segments still exist because their
+    /// The log begins with old segments that the manifest no longer lists. These segments still exist because their
     /// deletion was interrupted.
     case leftoverAdopted
     /// The log may have been truncated after its recovery point was checkpointed. Recovery therefore ignores the
@@ -74,8 +74,8 @@ public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
     case endLost
     /// All remaining records lie below the log start offset.
     case endsBelowStart
-    /// The log has an offset gap between two segments, or before the first segment, and no manifest shows whether the
-    /// gap is valid.
+    /// The log has an offset gap between two segments, or before the first segment. Recovery cannot tell whether the
+    /// gap means that records were lost, because no manifest file describes that part of the log.
     case gapUnconfirmed
     /// The log's manifest file was lost. Recovery therefore cannot rule out that segments are missing or that the log
     /// start offset is outdated.

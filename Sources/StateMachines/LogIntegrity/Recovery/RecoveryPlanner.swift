@@ -8,8 +8,9 @@ public import Model
 public struct RecoveryPlanner: Sendable {
     private let evidence: RecoveryEvidence
     private var head: ManifestHead? { evidence.manifest?.head }
-    /// The non-empty runs of batches that the manifest lists, by the base offset of their segment. The segments that an
-    /// interrupted compaction or repair may have replaced are omitted.
+    /// The ranges of consecutive batches that each segment must contain according to the log's manifest file. The key
+    /// is the segment's base offset. The dictionary omits empty segments, and segments that an interrupted compaction
+    /// or repair may have replaced.
     private let claims: [Offset: [LogSpan]]
     /// The offset range that each segment must cover according to the manifest, which is the file that lists the log's
     /// segments. The ranges are in ascending order. They include the offsets that the manifest already marks as lost.
@@ -24,7 +25,8 @@ public struct RecoveryPlanner: Sendable {
     /// records. That can happen in a topic with `flush.before.ack=false`, in a follower that is catching up, and in a
     /// log that Apache Kafka wrote.
     public let provenEnd: Offset
-    /// The instructions for examining each segment, in the order of the segments.
+    /// One entry for each segment, in segment order. An entry tells log recovery whether to read the segment, from
+    /// which offset, and what the segment must contain.
     public private(set) var examinations: [SegmentExamination] = []
 
     public init(_ evidence: RecoveryEvidence) {
@@ -46,8 +48,8 @@ public struct RecoveryPlanner: Sendable {
 
     // MARK: Examining the segments
 
-    /// True if the previous process shut down cleanly, and the checkpointed recovery point covers everything that the
-    /// log has synced.
+    /// True if the previous process shut down cleanly, and the log has no synced records beyond the checkpointed
+    /// recovery point.
     private var isClean: Bool {
         evidence.wasCleanShutdown && head.map { $0.syncedPoint.offset <= recoveryPoint } != false
     }
@@ -64,9 +66,9 @@ public struct RecoveryPlanner: Sendable {
         if let end = head?.syncedPoint, end == LogPoint(startOf: end.segment),
             !files.contains(where: { $0.base == end.segment })
         {
-            // The last segment that the manifest lists is not the log's last segment if the manifest's head was full.
-            // An interrupted compaction may have merged that empty segment into an earlier segment, so that the empty
-            // segment no longer exists.
+            // The log can have later segments that the manifest does not list, because the manifest has limited space
+            // for recent batches. An interrupted compaction may then have merged the empty segment `end.segment` into
+            // an earlier segment. In that case, do not add the empty segment, because it no longer exists.
             let index = files.count { $0.base < end.segment }
             let wasMerged = index < files.count && head?.swapRange?.contains(end.segment) == true
             if !wasMerged { files.insert((end.segment, nil), at: index) }
@@ -91,8 +93,10 @@ public struct RecoveryPlanner: Sendable {
         }
     }
 
-    /// Returns true if the manifest does not list the segment with the base offset `base`, but recovery accepts the
-    /// segment anyway. An offset gap in such a segment is not necessarily a sign of corruption.
+    /// Returns true if recovery accepts a segment although the log's manifest file does not list that segment. Such a
+    /// segment may have offset gaps without being corrupt.
+    ///
+    /// - Parameter base: The segment's base offset.
     private func isAdopted(_ base: Offset) -> Bool {
         guard let head else { return true }
         guard !claimedRanges.contains(where: { $0.contains(base) }) else { return false }
@@ -109,15 +113,14 @@ public struct RecoveryPlanner: Sendable {
 
     // MARK: Planning
 
-    /// Returns the offset below which the log loader must remove all segments before it calls `plan`. Returns nil if no
-    /// segment must be removed.
-    ///
-    /// After a crash, old segments that the log had already deleted can reappear. The manifest no longer lists these
-    /// segments. The segments may never have been synced, so recovery keeps them only if they are complete.
+    /// Checks the leftover segments, which are old segments that the log had deleted but that have reappeared after a
+    /// crash. The manifest no longer lists these segments. They may never have been synced, so they may be truncated or
+    /// damaged. In that case, the log loader must remove all leftover segments before it calls `plan`.
     ///
     /// Call this method only if the manifest's list of older segments (the manifest body) is valid.
     ///
     /// - Parameter scans: The result of scanning each segment, in the same order as `examinations`.
+    /// - Returns: The offset below which the log loader must remove all segments, or nil if no segment must be removed.
     public func endOfIncompleteLeftovers(_ scans: [SegmentScan]) -> Offset? {
         let end = firstClaimedSegment
         guard let head, head.isTiered || end <= head.startOffset,
@@ -158,10 +161,10 @@ public struct RecoveryPlanner: Sendable {
         return plan
     }
 
-    /// For a log that has no other replica, returns the reason why `plan` must not be executed. Returns nil if the plan
-    /// removes no record that may have been acknowledged.
+    /// Returns the reason why recovery must not execute `plan`, or nil if the plan removes no record that may have been
+    /// acknowledged. This check is for a log that is the only replica of its partition.
     ///
-    /// - Parameter scans: The result of each of the `examinations`.
+    /// - Parameter scans: The scan result of each segment, in the same order as `examinations`.
     /// - Parameter hasValidBatch: Returns true if a segment's file has a batch with a valid CRC at or after the given
     ///   point.
     public func rejection<Failure: Error>(
@@ -184,12 +187,13 @@ public struct RecoveryPlanner: Sendable {
         return .corruption(at: end)
     }
 
-    /// Returns the reasons why the log may have lost records although the log shows no damage. One such reason is a
-    /// lost manifest. A leader election must not prefer such a log to the logs of the other replicas.
+    /// Returns the reasons to suspect that a log without visible damage has lost records. For example, the log's
+    /// manifest file may have been lost. If the result is not empty, a leader election must not prefer this replica to
+    /// the other replicas.
     private func doubts(about plan: RecoveryPlan) -> [RecoveryBranch] {
         guard let head else {
-            // The log has no manifest file, so the log start offset comes from the checkpoint file. After an unclean
-            // shutdown, that offset may be outdated.
+            // Without a manifest file, the log start offset comes from the checkpoint file. That offset may be outdated
+            // after an unclean shutdown, so a lost manifest is then a reason to suspect lost records.
             let isSuspect = !evidence.wasCleanShutdown || plan.unconfirmedOffsets != nil
             return evidence.isManifestLost && isSuspect ? [.manifestLost] : []
         }
@@ -224,10 +228,9 @@ public struct RecoveryPlanner: Sendable {
             return
         }
         if first.fileSize == nil || evidence.policy == .endAtAnyDamage {
-            // There are two cases:
-            // - All segment files are missing. Truncate the log at the first lost offset.
-            // - The log is a metadata log, and only its first segments are missing. Do nothing, because Raft itself
-            //   detects a gap between the metadata snapshot and the log.
+            // Records are missing at the start of the log. If all segment files are missing, truncate the log at the
+            // first lost offset. Otherwise, this is a metadata log that lacks only its first segments. That case needs
+            // no action, because Raft itself detects a gap between the metadata snapshot and the log.
             if first.fileSize == nil {
                 truncate(at: LogPoint(startOf: lost), .missingRangeCut, &plan)
             }
@@ -273,9 +276,9 @@ public struct RecoveryPlanner: Sendable {
             plan.branches.insert(.missingRangeKept)
         } else if !gap.isEmpty {
             plan.branches.insert(.segmentGapAccepted)
-            // The manifest normally shows whether an offset gap between two segments is valid. If the manifest's list
-            // of older segments is damaged, a gap between those segments may mean that a segment was lost. Mark such a
-            // gap as unconfirmed, so that it is later compared with another replica's log.
+            // The manifest normally shows whether an offset gap between two segments is expected. If the manifest's
+            // list of older segments is damaged, the gap may instead be a lost segment. Mark the gap as unconfirmed, so
+            // that the broker later checks whether another replica has records at these offsets.
             let isListed = head != nil && gap.lowerBound >= firstClaimedSegment
             if !isListed, next > evidence.startOffset { plan.addUnconfirmed(gap) }
         }
@@ -303,15 +306,15 @@ public struct RecoveryPlanner: Sendable {
 
     // MARK: Gaps between segments
 
-    /// Returns the first offset of a lost batch in the offset gap after a segment, or nil if the gap does not indicate
-    /// a loss.
+    /// Decides whether records were lost in `gap`, which is the range of missing offsets after a segment. Returns the
+    /// first lost offset, or nil if nothing indicates a loss.
     private func lostOffset(in gap: Range<Offset>, after scan: SegmentScan) -> Offset? {
         guard !gap.isEmpty, gap.upperBound > evidence.startOffset else { return nil }
         if let lost = firstLostOffset(in: gap) { return lost }
         let isComplete = claims[scan.end.segment]?.last?.end == scan.end
         if scan.remainder != nil, !isComplete { return gap.lowerBound }
-        // In the metadata log, an offset gap always means a loss. The exception is a gap after old segments that remain
-        // only because a crash has interrupted their deletion.
+        // In the metadata log, an offset gap means that records were lost, unless the gap lies before the first segment
+        // that the manifest lists. Such a gap results from a crash during the deletion of old segments.
         if evidence.policy == .endAtAnyDamage {
             return gap.upperBound <= firstClaimedSegment ? nil : gap.lowerBound
         }

@@ -26,13 +26,13 @@ public struct GapComparison: Sendable {
     /// The gap in which the log has lost records, or nil if no loss has been found.
     public private(set) var lostGap: Range<Offset>?
 
-    /// Creates a comparison that has not read any batch yet.
+    /// Creates a comparison of the local log with another replica's log. The comparison has not read any batch yet.
     ///
     /// - Parameter gaps: The offset gaps of the local log to examine, in ascending order. The other replica's log must
     ///   start at or before the first gap.
     /// - Parameter isCompacted: True if the topic or the local log is known to be compacted.
-    /// - Parameter committedEnd: An offset above all committed records. The comparison reads up to this offset when it
-    ///   searches for later records with the same keys as the records in the gaps.
+    /// - Parameter committedEnd: An offset above all committed records. Compaction explains a missing record if a later
+    ///   record has the same key. The comparison searches for such later records up to this offset.
     public init(gaps: [Range<Offset>], isCompacted: Bool, committedEnd: Offset) {
         self.gaps = gaps
         self.isCompacted = isCompacted

@@ -7,8 +7,9 @@ package struct InputRecord: Hashable, Sendable {
     package var timestamp: Int64
     package var key: [UInt8]?
     package var value: [UInt8]?
-    // `@usableFromInline` forces the import of the module that defines `RecordHeader` to stay public. Without a public
-    // import, the Swift compiler would not specialize this module's generic code (docs/design/streams.md).
+    // This property is `@usableFromInline` for performance. The attribute requires a `public import` of the module that
+    // defines `RecordHeader`. The Swift compiler needs that public import to generate type-specific (specialized)
+    // versions of this module's generic code (docs/design/streams.md).
     @usableFromInline package var headers: [RecordHeader]
 
     package init(

@@ -5,8 +5,9 @@ package struct CommitMetadata: Hashable, Sendable {
     /// The largest timestamp that was processed in the partition, or -1 before the first record.
     package var partitionTime: Int64
     package var processorMetadata: [String: Int64]
-    /// The ID of the topic to which the offset refers, or nil if it is unknown. The ID is encoded after Kafka's fields,
-    /// where Kafka Streams ignores it (docs/design/streams.md).
+    /// The ID of the topic to which the committed offset refers, or nil if the ID is unknown. The encoded metadata
+    /// stores the ID after the fields that Kafka Streams defines, so Kafka Streams ignores the ID
+    /// (docs/design/streams.md).
     package var topicID: String?
 
     package init(

@@ -4,8 +4,8 @@ internal import Model
 internal import SASL
 package import ToolKit
 
-/// `martlet apply`: makes a cluster's topics, users, ACLs and quotas match Strimzi's resources in files. The tool uses
-/// only Kafka's admin API and keeps no state.
+/// `martlet apply`: changes a cluster's topics, users, ACLs and quotas to match the definitions in a set of files. The
+/// files contain Strimzi's KafkaTopic and KafkaUser resources. The tool uses only Kafka's admin API and keeps no state.
 package enum ApplyCommand: Tool {
     package static let name = "apply"
     package static let summary = "Create and change topics, users, ACLs and quotas from YAML files."

@@ -118,11 +118,13 @@ package struct DeclaredResources: Sendable {
         }
     }
 
-    /// Waits until the cluster matches the resource files, because brokers learn of a change only after the controller
-    /// has accepted it.
+    /// Waits until the cluster matches the resource files. The wait is needed because brokers learn of a change only
+    /// after the controller has accepted it.
     ///
-    /// - Throws: `failed` if the cluster still differs from the files. An unreadable cluster causes only a warning,
-    ///   because the plan may have changed this client's own password or ACLs.
+    /// If this client can no longer read the cluster's state, the method only prints a warning, because the applied
+    /// changes may include this client's own password or ACLs.
+    ///
+    /// - Throws: `failed` if the cluster still differs from the files.
     private func verify(with admin: Admin, _ options: ResourcePlanner.Options)
         async throws(ToolFailure)
     {

@@ -10,8 +10,8 @@ struct CommittedView {
     /// A record that a `read_committed` consumer would see on one replica, but not on another replica.
     struct Mismatch: Hashable {
         let offset: Offset
-        /// True if the record is the first record of a transaction that has no commit or abort marker. False if the
-        /// record is the latest value of its key.
+        /// The kind of the mismatch. True if the record at `offset` starts a transaction that is still open on this
+        /// replica. False if the record at `offset` is the latest value of its key on this replica.
         let isOpenTransaction: Bool
     }
 
@@ -29,7 +29,8 @@ struct CommittedView {
         values = LatestValues(keyHashes: keyHashes)
     }
 
-    /// The total number of keys, open transactions and uncommitted records that this view of a replica holds in memory.
+    /// The number of entries that this view holds in memory. Each key, each uncommitted record and each open
+    /// transaction counts as one entry.
     var count: Int { values.count + openTransactions.count }
 
     /// Applies the replica's next batch.

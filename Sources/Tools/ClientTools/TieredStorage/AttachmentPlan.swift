@@ -17,7 +17,7 @@ struct AttachmentPlan {
     ///
     /// - Parameters:
     ///   - existing: The topics that the cluster already has.
-    ///   - acceptsLoss: Whether a topic is recreated although it has damaged or missing segments.
+    ///   - acceptsLoss: True to recreate a topic even if it has damaged or missing segments.
     init(_ stored: [StoredTopic], existing: [(name: Identifier, id: TopicID)], acceptsLoss: Bool) {
         let existingIDs = Dictionary(existing.map { ($0.name, $0.id) }) { first, _ in first }
         for topic in stored {

@@ -18,11 +18,11 @@ struct ForeignSegments {
     let client: ClientConfiguration
     let host: ToolContext
 
-    /// Marks the other cluster's segments as foreign in this cluster's remote log metadata, so that this cluster
-    /// ignores them. The bucket's former owner must already be fenced.
+    /// Marks the segments that the bucket's former owner has uploaded as foreign in this cluster's remote log metadata.
+    /// This cluster then ignores these segments. The former owner must already be fenced.
     ///
-    /// A segment in the bucket is marked only if the metadata does not list it yet, and if a leader could otherwise use
-    /// it in place of the leader's local records.
+    /// The method marks only the segments that are not in the metadata yet and that could replace a leader's local
+    /// records.
     func record() async throws(ToolFailure) {
         let topics = try await requireSuccess(await admin.listTopics())
         guard topics.contains(where: { $0.name == RemoteLogMetadataTopic.name }) else { return }
@@ -62,8 +62,8 @@ struct ForeignSegments {
                     + "\(partition), whose leader did not respond: \(error.description) Run martlet explain topic "
                     + "\(topic.name), and run the command again when the partition is available.")
         }
-        // Select only the segments that could replace this cluster's local records. A segment with lower leader epochs
-        // than the local records never replaces these records.
+        // Select only the unknown segments that this cluster could mistake for copies of its local records. A segment
+        // cannot be mistaken for such a copy if its leader epochs are lower than the epochs of the local records.
         let foreign = unknown.filter {
             $0.endOffset >= localStart.offset && $0.lastEpoch >= localStart.leaderEpoch
                 && boundary?.excludes($0, of: number, localStart: localStart.offset) != true

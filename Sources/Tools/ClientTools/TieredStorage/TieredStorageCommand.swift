@@ -129,9 +129,9 @@ package enum TieredStorageCommand: Tool {
         /// conflict. Two segments conflict if they have different records at the same offset and leader epoch.
         ///
         /// - Parameters:
-        ///   - areDeleted: True to look for conflicts among the segments that are marked as deleted. False to look
-        ///     among the segments that are not marked as deleted.
-        ///   - catalog: The remote log metadata, whose segments take precedence in a conflict.
+        ///   - areDeleted: Selects the segments that are checked for conflicts. If true, the method checks only the
+        ///     segments that are marked as deleted. If false, the method checks only the other segments.
+        ///   - catalog: The remote log metadata. In a conflict, a segment that this metadata lists takes precedence.
         private func readSelectedTopics(
             of segments: [ListedSegment], areDeleted: Bool = false,
             catalog: RemoteLogCatalog = RemoteLogCatalog()

@@ -41,7 +41,8 @@ struct MigrationStatus: Sendable {
     /// Determines for each node whether it can be stopped safely.
     ///
     /// - Parameters:
-    ///   - acceptsDowntime: If true, a problem that will not go away by waiting does not prevent a stop.
+    ///   - acceptsDowntime: If true, permanent problems are ignored, and only temporary problems prevent stopping a
+    ///     node.
     ///   - lostNodes: The nodes that are permanently gone.
     init(
         _ observation: MigrationObserver.Observation, acceptsDowntime: Bool = false,

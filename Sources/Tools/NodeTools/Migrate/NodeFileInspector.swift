@@ -143,7 +143,8 @@ struct NodeFileInspector: Sendable {
     private func journalFinding(in directory: String, among directories: [String]) -> HealthFinding?
     {
         do {
-            // The journal of a running node normally has such records, and a clean stop writes them to the segments.
+            // Skip the directory if its node is running. It is normal for a running node to have records that are only
+            // in the journal, and a clean stop writes these records to the segments.
             guard try !LinuxDirectoryLock.isHeld(on: directory) else { return nil }
             let recovery = try JournalRecovery(
                 of: directory, among: directories, isDryRun: true, on: host.fileSystem)

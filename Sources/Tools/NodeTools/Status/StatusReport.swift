@@ -121,7 +121,8 @@ struct StatusReport: Sendable {
     private static func partitions(_ snapshot: ClusterSnapshot, _ health: HealthReport)
         -> [Partition]
     {
-        // A more severe state replaces a less severe state.
+        // The checks are ordered from least to most severe. If several checks report a partition, the loop below
+        // therefore keeps the most severe state.
         let checks: [(HealthCheck, Partition.State)] = [
             (.stalledFollower, .underReplicated), (.underReplicated, .underReplicated),
             (.belowMinISR, .underMinISR), (.leaderUnreachable, .unavailable),

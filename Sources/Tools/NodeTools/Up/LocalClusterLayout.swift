@@ -74,7 +74,10 @@ struct LocalClusterLayout: Sendable {
         }
     }
 
-    /// Creates the layout of a test fixture. `freePort` returns a different port on `loopbackAddress` for each call.
+    /// Creates the layout of a local cluster that serves as a test fixture.
+    ///
+    /// - Parameter freePort: A function that returns a free port on `loopbackAddress`. Each call must return a
+    ///   different port.
     init(
         nodeCount: Int, directory: String, freePort: () throws(ToolFailure) -> UInt16
     ) throws(ToolFailure) {
@@ -91,8 +94,8 @@ struct LocalClusterLayout: Sendable {
         self.nodes = nodes
     }
 
-    /// One layout for each cluster (site) that `martlet up` runs. The schema registry port of the second cluster is the
-    /// first cluster's registry port minus one.
+    /// One layout for each cluster (site) that `martlet up` runs. Each cluster gets its own schema registry port: the
+    /// first cluster uses `registryPort`, and the second cluster uses `registryPort - 1`.
     var sites: [LocalClusterLayout] {
         (0..<siteCount).map { index in
             var site = self

@@ -8,7 +8,8 @@ internal import ToolKit
 
 /// The event loop of `martlet up`. It owns the node processes, and prints what happens in the cluster.
 ///
-/// For a test fixture, the supervisor prints only one line of JSON, and it stops when its parent process exits.
+/// With `--fixture`, `martlet up` runs a temporary cluster for a test. The supervisor then prints only one line of
+/// JSON, and stops when its parent process exits.
 struct LocalClusterSupervisor {
     private enum Event: Sendable {
         case interrupted

@@ -54,8 +54,9 @@ struct ReplayJournalCommand {
     }
 
     /// Throws if the command runs as root although the node ran as another user. The command creates indexes and
-    /// checkpoint files, and neither Kafka nor Martlet could start if root owned these files. The node has created the
-    /// guard, so the guard's owner is the node's user.
+    /// checkpoint files, and neither Kafka nor Martlet could start if root owned these files.
+    ///
+    /// To find the node's user, this method reads the owner of a subdirectory that the node has created (`KafkaGuard`).
     private func checkUser(for directory: LogDirectory) throws(ToolFailure) {
         guard HostProcess.isRoot, directory.kafkaGuard.exists else { return }
         let path = PathName.join(directory.path, KafkaGuard.name)
@@ -102,9 +103,10 @@ struct ReplayJournalCommand {
 }
 
 extension OfflineHandOver {
-    /// Creates the procedure that makes log directories ready for Apache Kafka. Whenever the procedure removes records,
-    /// it prints a line about the removal. `directories` are the readable log directories of `node`, and must be
-    /// locked.
+    /// Creates an `OfflineHandOver`, which prepares a node's log directories for use by Apache Kafka. The hand-over
+    /// prints a line whenever it removes records.
+    ///
+    /// - Parameter directories: The readable log directories of `node`. The caller must have locked these directories.
     init(
         of directories: [(directory: LogDirectory, id: DirectoryID)], _ node: NodeConfiguration,
         _ host: ToolContext

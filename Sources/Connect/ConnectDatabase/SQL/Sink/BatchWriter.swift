@@ -14,11 +14,11 @@ struct BatchWriter {
     private let records: [SinkRecord]
     private let writer: TableWriter
     private let reporter: (any ErrantRecordReporter)?
-    /// For each table and statement kind, the index of the last record whose trial write has succeeded. The next trial
-    /// writes begin at this index.
+    /// After a table has rejected a record, the writer checks that the table still accepts other records. It does so
+    /// with trial writes, which are always rolled back.
     ///
-    /// A trial write is always rolled back. After a table has rejected a record, the writer uses trial writes to check
-    /// that the table still accepts other records.
+    /// For each table and statement kind, this dictionary holds the index in `records` of the record that last passed a
+    /// trial write. The next check starts with that record.
     private var controlIndexes: [TableWriter.Target: Int] = [:]
 
     init(_ records: [SinkRecord], writer: TableWriter, reporter: (any ErrantRecordReporter)?) {
@@ -65,9 +65,9 @@ struct BatchWriter {
                     index, ConnectError(.failed, message(for: cause, at: index), remedy: remedy)
                 )
             }
-            // A trial write of a later record has succeeded, so the cause is probably in the rejected record and not in
-            // the table. However, someone may have fixed the table between the rejection and the trial write. Therefore
-            // try the rejected record once more.
+            // The table has accepted a later record, in a test transaction that was rolled back. The rejected record is
+            // therefore probably at fault, and not the table. However, someone may have fixed the table just before
+            // that test, so try to write the rejected record once more.
             guard let repeated = try rejection(of: index..<index + 1) else { return nil }
             cause = repeated
             try checkMayBelongToRecord(cause, at: index)

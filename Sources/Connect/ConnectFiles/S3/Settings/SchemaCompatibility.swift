@@ -15,8 +15,8 @@ enum SchemaCompatibility: String, CaseIterable {
     func project(_ data: SchemaAndValue, to target: Schema?) -> SchemaAndValue? {
         guard self != .never, let source = data.schema, let target, source.name == target.name
         else { return nil }
-        // If the schemas have no version numbers, the schema that has an additional field counts as newer. Only FORWARD
-        // converts a value to an older schema, so only FORWARD may drop fields in that case.
+        // Only FORWARD converts a value to an older schema. Unless version numbers show which schema is older, a target
+        // schema that lacks a field counts as older. By default, therefore, only FORWARD may drop fields.
         var dropsFields = self == .forward
         if let version = source.version, let targetVersion = target.version,
             version != targetVersion

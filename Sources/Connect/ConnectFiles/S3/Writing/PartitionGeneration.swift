@@ -10,17 +10,19 @@ internal import ObjectStore
 /// Otherwise the offsets have been reused. The sink then increments the *generation* number, which is part of the keys
 /// of new objects.
 struct PartitionGeneration {
-    /// The generation number, which is part of the keys of new S3 objects. It starts at 1. It increases whenever the
-    /// partition assigns old offsets to new records, for example after the topic was recreated.
+    /// The generation number, which is part of the keys of new S3 objects. The number starts at 1. It increases
+    /// whenever the Kafka partition reuses offsets for different records, for example after the topic was recreated.
     private(set) var number = 1
 
     private let key: String
     private let client: SinkBucket
     private var latest: (offset: Int64, fingerprint: UInt64)?
 
-    /// Reads the partition's state from the S3 object `key`. The state identifies the latest stored record, and has the
-    /// generation number, which increases whenever the partition reuses its offsets. If the object does not exist, the
-    /// sink has not stored any record of the partition yet.
+    /// Reads the partition's state from the S3 object `key`. If the object does not exist, the sink has not stored any
+    /// record of the partition yet.
+    ///
+    /// The state identifies the latest stored record. The state also contains a counter (`number`) that increases
+    /// whenever the partition reuses its offsets.
     init(key: String, client: SinkBucket) throws(ConnectError) {
         (self.key, self.client) = (key, client)
         guard let object = try client.perform({ s3 throws(ObjectStoreError) in try s3.object(key) })

@@ -35,8 +35,8 @@ final class PartitionWriter {
         /// The schemas of the records in this batch, in the order of their first appearance. The sink writes separate
         /// S3 objects for each schema.
         var schemas: [Schema?] = []
-        /// The number of records that were added to this batch of S3 objects before the latest schema change. These
-        /// records do not count towards `flush.size` (docs/design/connect.md).
+        /// The number of records that the sink added to this batch before the latest schema change. These records do
+        /// not count towards `flush.size` (docs/design/connect.md).
         var uncountedRecords = 0
         var isClosing = false
         /// The S3 objects whose upload is not complete, in creation order. `positions` maps the ID of each object to
@@ -49,12 +49,13 @@ final class PartitionWriter {
             (self.startTime, lastOffset) = (startTime, first.source.offset)
         }
 
-        /// Counts a record towards `flush.size`. The sink writes the record to S3 with `schema`.
+        /// Counts a record towards `flush.size`. The count belongs to this batch of S3 objects. `schema` is the schema
+        /// with which the sink writes the record.
         ///
-        /// - If this batch has not used the schema before, the count restarts at this record. The S3 objects after an
-        ///   ordinary schema change therefore still contain `flush.size` records.
-        /// - If the record switches back to an earlier schema of this batch, the count includes all records of the
-        ///   batch again.
+        /// - If the schema is new to the batch, the count restarts at this record. The S3 objects that follow a schema
+        ///   change therefore still contain `flush.size` records.
+        /// - If the schema changes back to an earlier schema of the batch, the count becomes the total number of
+        ///   records in the batch.
         func count(_ record: SinkRecord, storedWith schema: Schema?) {
             let isLatest = schemas.last == .some(record.record.value.schema)
             if !isLatest, schemas.contains(schema) {
@@ -207,8 +208,8 @@ final class PartitionWriter {
         var result = record
         result.source.record.value = value
         do { result.value = try layout.encode(result.source.record) } catch {
-            // The output format may reject the value after the schema conversion, although it accepted the original
-            // value. The record then keeps its own schema.
+            // The output format may reject the converted value although it accepted the original value. In that case,
+            // return nil, so that the record is written with its original schema.
             guard error.kind == .data else { throw error }
             return nil
         }

@@ -21,8 +21,9 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
 
     private let cluster: SimulatedCluster
     private let selection: SwarmSelection
-    /// The factor by which the intervals between bank transfers and between restore points are lengthened. The factor
-    /// is above 1 if the run also tests features other than the backup.
+    /// The factor by which this workload is slowed down. It multiplies the interval between restore points, and the
+    /// interval between the transfers of the simulated `BankApplication`. The factor is above 1 if the run also tests
+    /// features other than the backup.
     private let slowdown: Int
     private let admin: SimulatedAdmin
     private let store: SimulatedObjectStore
@@ -79,7 +80,8 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
             name, partitionCount: partitions, replicationFactor: 2, settings: settings, then: then)
     }
 
-    /// Occasionally creates a new topic with more bank accounts, at most once per run.
+    /// Occasionally creates another topic for the simulated bank application, which uses each partition as an account.
+    /// The topic is created at most once per simulation run.
     func performRandomOperation() {
         guard !hasRequestedAccounts, cluster.isChosen(oneIn: 6) else { return }
         hasRequestedAccounts = true
@@ -239,8 +241,9 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
         for (node, snapshot) in zip(cluster.nodes, snapshots) { node.restoreDisk(from: snapshot) }
         bank.acknowledged = acknowledged
         bank.start()
-        // Sometimes pause the backup. The logs of the rolled-back cluster can then grow beyond the backed-up offsets
-        // before the backup reads these logs again.
+        // The nodes have just been restored from older disk snapshots, so their logs may be shorter than the backup.
+        // Sometimes pause the backup, so that the logs can grow beyond the backed-up offsets before the backup reads
+        // them again.
         let (isPaused, isKilled) = (cluster.randomInt(0...3) > 0, cluster.randomInt(0...1) == 0)
         if isPaused { for backup in backups { backup.pause() } }
         healAndWait()

@@ -30,13 +30,15 @@ package final class BankApplication: @unchecked Sendable {
     package private(set) var aborted: Set<String> = []
     /// The number of the latest transfer, which is part of the transfer's name.
     package var transferCount = 0
-    /// The number in the name of the first transactional producer (teller).
+    /// The number of the first transactional producer. The producers are numbered consecutively, and are named
+    /// `teller-<number>`.
     package var firstTeller = 0
     /// If true, some transactions stay open for a long time. The backup and the mirror search for end offsets that
     /// split no transaction, and these transactions last longer than one such search.
     package var hasLongTransfers = false
-    /// If true, the exactly-once consumer (the auditor) pauses after each of its transactions. The auditor then also
-    /// commits consumer offsets that point into the middle of a record batch.
+    /// If true, the exactly-once consumer (the auditor) pauses after each of its transactions. It also splits the
+    /// records of each poll into two transactions, so that some committed consumer offsets point into the middle of a
+    /// record batch.
     package var auditsSlowly = false
     var isStopped = false
     private let cluster: SimulatedCluster

@@ -1,6 +1,6 @@
-// This import must stay public for performance: otherwise the Swift compiler does not specialize this module's generic
-// code (docs/design/streams.md). The `@usableFromInline` property below exposes a type from `Model`, which forces the
-// import to be public.
+// Keep this import public for performance. With a `package import`, the Swift compiler would not specialize this
+// module's generic code (docs/design/streams.md). The `@usableFromInline` property below uses a type from `Model`, so
+// the compiler enforces that the import stays public.
 public import Model
 
 extension ByteStore {

@@ -57,7 +57,8 @@ struct ClusterObserver {
             try await readConfigs(of: topics[start...].prefix(Self.topicsPerRequest).map(\.name))
         }
         guard !topics.isEmpty else { return }
-        // During a reassignment, a partition has the replicas of both the old and the new assignment.
+        // During a reassignment, a partition lists both its old and its new replicas, so the replica count can be too
+        // high. Use the number of replicas in the reassignment's target instead.
         do {
             for move in try await admin.listReassignments() {
                 let (topic, index) = (move.partition.topic, Int(move.partition.partition))

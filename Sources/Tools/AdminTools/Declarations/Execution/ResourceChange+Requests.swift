@@ -64,8 +64,9 @@ extension ResourceChange {
             1 + (topic.partitions?.value ?? Self.assumedPartitions) + topic.configs.count
         case .alterConfigs(_, let edits): edits.count
         case .createAcl, .deleteAcl: 1
-        // Return 0, so that the size limit never splits the reassignments into separate batches. They must run
-        // together, because they share the brokers' replication throttle.
+        // Count these changes as 0 records, so that `batchRecordsMax` never splits them into separate batches. The
+        // reassignments that change replication factors must run together, because they share the brokers' replication
+        // throttle.
         case .removeThrottle, .changeReplicationFactor: 0
         case .addPartitions, .deleteTopic, .setPassword, .deleteCredentials, .alterQuotas: nil
         }

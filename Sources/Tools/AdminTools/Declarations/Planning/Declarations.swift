@@ -1,6 +1,6 @@
 internal import Model
 
-/// A line of a resource file.
+/// The path and line number of a line in a file that declares cluster resources, such as topics.
 struct FileLocation: Hashable, Sendable, CustomStringConvertible {
     let path: String
     let line: Int
@@ -50,7 +50,7 @@ struct FileDiagnostics: Equatable, Sendable {
     }
 }
 
-/// A value of a resource file, with the line that declares it.
+/// A value that was read from a YAML file of resource declarations, together with its location in that file.
 struct Declared<Value: Equatable & Sendable>: Equatable, Sendable {
     let value: Value
     let location: FileLocation
@@ -81,7 +81,8 @@ struct DeclaredPassword: Equatable, Sendable, CustomStringConvertible {
     var description: String { "[hidden]" }
 }
 
-/// The key of a Kubernetes Secret that contains a password.
+/// A reference to a password in a Kubernetes Secret. The reference consists of the Secret's name and the key under
+/// which the Secret stores the password.
 struct SecretReference: Hashable, Sendable {
     let name: String
     let key: String

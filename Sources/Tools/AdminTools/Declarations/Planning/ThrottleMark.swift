@@ -10,9 +10,11 @@ enum ThrottleMark {
     static let listKeys = [ReassignmentThrottler.leaders, ReassignmentThrottler.followers]
     private static let prefix = "\(Int32.max):"
 
-    /// Encodes the IDs of `brokers` as entries for a topic's list of throttled replicas. The entries refer to a
-    /// partition that cannot exist, and show for which brokers `martlet apply` has set a throttle rate. A final entry
-    /// with an impossible broker ID ensures that the result is never empty.
+    /// Returns the marker entries which record that `martlet apply` has set a throttle rate on `brokers`. The entries
+    /// belong in a topic's list of throttled replicas.
+    ///
+    /// Each entry has the form `partition:broker`, with a partition number that cannot exist. The result always ends
+    /// with an extra entry that has an impossible broker ID, so the result is never empty.
     static func entries(for brokers: [BrokerID]) -> String {
         (brokers.map(\.rawValue) + [Int32.max]).map { "\(prefix)\($0)" }.joined(separator: ",")
     }
