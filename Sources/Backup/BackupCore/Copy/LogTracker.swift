@@ -12,6 +12,8 @@ package struct LogTracker {
         package var batches = SharedBytes.empty
         /// True if compaction has removed records from the range that was read.
         package var hasGaps = false
+        /// True if compaction has changed the last batch in `batches`.
+        package var endsWithCompactedBatch = false
         package var recordCount = 0
         package var maxProducerID = ProducerID.none
         /// The offset after the last fetched batch that is not a transaction marker, or zero if there is no such batch.
@@ -234,6 +236,7 @@ package struct LogTracker {
                 read.headers.append(
                     (batch.baseOffset, batch.header.maxTimestamp, batch.sizeInBytes))
                 read.hasGaps = read.hasGaps || isCompacted
+                read.endsWithCompactedBatch = !batch.header.hasAllRecords
                 if !batch.isControl { read.dataEnd = batch.nextOffset }
                 if batch.producerID < ProducerID.firstSelfAssigned {
                     read.maxProducerID = max(read.maxProducerID, batch.producerID)

@@ -114,6 +114,8 @@ package struct PartitionCopy {
     /// source cluster's log start offset.
     package private(set) var outOfRangeOffset: Offset?
     private var tracker: LogTracker
+    /// True if the source's compaction had already changed the last copied batch when the mirror fetched that batch.
+    private var isLastBatchCompacted = false
     private var endedTransactions: [TransactionPart] = []
     private var generationNumber: Int64
     /// Samples of the source cluster's high watermark that the copy has not reached yet, each with the time of its
@@ -267,6 +269,9 @@ package struct PartitionCopy {
             case .equal: break
             case .unknown: return Append()
             case .compacted: isCompacted = true
+            // Each replica compacts its log at a different time, so a new leader of the source can still have the
+            // original form of a batch that the mirror has copied in its compacted form.
+            case .different where isLastBatchCompacted: isCompacted = true
             case .different:
                 failure =
                     "The source has another batch than the copy at offset \(offset.rawValue). The "
@@ -276,6 +281,7 @@ package struct PartitionCopy {
         }
         tracker.holdChanges()
         let (start, read) = (position, try tracker.read(records))
+        if !read.batches.isEmpty { isLastBatchCompacted = read.endsWithCompactedBatch }
         collectEndedTransactions()
         tracker.confirmedEpoch = fetch.leaderEpoch
         // If the source log has been compacted, invalidate the source high watermarks that the mirror has read so far,

@@ -81,6 +81,32 @@ struct PartitionCopyTests {
         #expect(appended.isEmpty && copy.failure?.contains("lost or rewritten") == true)
     }
 
+    @Test func `a source with the original form of a compacted last batch continues the copy`()
+        throws
+    {
+        var copy = try copy(after: batch(at: 4))
+        let original = try batch(at: 5, count: 2)
+        let compacted = RecordBatchBuilder.emptyBatch(try RecordBatchHeader(original))
+        try feed(&copy, batch(at: 4), compacted, end: 7)
+        // A response without new batches does not change which batch was copied last.
+        try feed(&copy, end: 7)
+        copy.requireComparison()
+        let appended = try feed(&copy, original, batch(at: 7), end: 8)
+        #expect(appended.map(\.baseOffset) == [7] && copy.failure == nil)
+    }
+
+    @Test func `a different last batch fails the copy even if an earlier batch was compacted`()
+        throws
+    {
+        var copy = try copy(after: batch(at: 4))
+        let compacted = RecordBatchBuilder.emptyBatch(try RecordBatchHeader(batch(at: 5)))
+        try feed(&copy, batch(at: 4), compacted, end: 6)
+        try feed(&copy, batch(at: 8), end: 9)
+        copy.requireComparison()
+        try feed(&copy, batch(at: 8, value: "other"), end: 9)
+        #expect(copy.failure?.contains("lost or rewritten") == true)
+    }
+
     @Test
     func
         `a source that has lost exactly the last record is detected by a fetch at the end of the copy`()
