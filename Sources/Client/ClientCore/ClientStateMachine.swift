@@ -14,9 +14,11 @@ public struct ClientStateMachine {
     let configuration: ClientConfiguration
     var network: NetworkClient
     var metadata: MetadataCache
-    /// The server to which the client sent its last Metadata request, or nil if that request has received a response.
-    /// If the request fails, the retry prefers another server. The reason is that a leader that is isolated from the
-    /// cluster deliberately closes its connections, so that clients move to other brokers (docs/design/replication.md).
+    /// The server that has not yet answered the client's latest Metadata request, or nil if the response has arrived.
+    ///
+    /// If the request fails, the client prefers a different server for the retry. The first server may be a leader that
+    /// is isolated from the cluster. Such a leader closes its connections on purpose, to make clients move to other
+    /// brokers (docs/design/replication.md).
     private var pendingMetadataServer: ServerAddress?
     var calls: PendingCallTable
     var producer: ProducerStateMachine?

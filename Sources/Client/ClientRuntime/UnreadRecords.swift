@@ -4,9 +4,10 @@ package import Model
 package import Records
 internal import Synchronization
 
-/// The record batch from which the application is currently taking records. Taking a record costs one atomic operation.
-/// It needs no lock, and returns only the record's location in the batch instead of a reference-counted object
-/// (docs/design/client.md).
+/// The record batch from which the application is currently consuming records.
+///
+/// `take` hands out the next record cheaply, with one atomic operation and without a lock. It returns only the record's
+/// location in the batch, which avoids a reference-counted object for each record (docs/design/client.md).
 package final class OpenBatch: Sendable {
     /// The bit of `cursor` that prevents the application from taking further records.
     private static var closedBit: Int { 1 << 62 }

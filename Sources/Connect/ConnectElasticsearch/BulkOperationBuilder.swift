@@ -26,8 +26,9 @@ struct BulkOperation: Hashable {
     /// document, and never replaces an existing document (design decision 0376).
     var hasPositionAsID: Bool { id != nil && !hasKeyAsID }
 
-    /// Returns this operation with the record's fingerprint appended to the document ID. The sink uses the longer ID if
-    /// a different document already has the ID that consists of the record's topic, partition and offset.
+    /// Returns this operation with a checksum of the record appended to the document ID. The original ID consists of
+    /// the record's topic, partition and offset. The sink calls this method if a different document already has the
+    /// original ID.
     func withUniqueID(for record: SinkRecord) -> BulkOperation {
         var result = self
         result.id = id.map { "\($0)+\(String(record.fingerprint, radix: 16))" }

@@ -197,9 +197,9 @@ public protocol Flusher: AnyObject, Sendable {
 
     /// The time since which the pending fsyncs have made no progress, or nil if no fsync is pending. Thread-safe.
     ///
-    /// Normally, the value is the start time of the oldest running fsync. However, the fsyncs may be queued behind a
-    /// blocking job (see `perform`). The value is then the time at which that job last completed an fsync. If the job
-    /// has completed no fsync, the value is the job's start time.
+    /// Normally, the value is the start time of the oldest running fsync. The pending fsyncs can also be waiting for a
+    /// blocking job (see `perform`), which may run fsyncs of its own. In that case, the value is the time at which the
+    /// job's latest fsync finished, or the job's start time if none has finished yet.
     var busySince: Instant? { get }
 
     /// Adds `count`, which may be negative, to the number of files that wait for a background sync. These files need no

@@ -46,8 +46,9 @@ public struct FlushQueue: Sendable {
     /// fsyncs (`SyncBatch`) are running, the value comes from the group that has gone longest without progress.
     public var busySince: Instant? { running.filter(\.isSyncing).map(\.lastProgress).min() }
 
-    /// The time of the last progress of the work that the pending sync requests are waiting for, or nil if no request
-    /// is pending. That work is a running `SyncBatch`, which syncs files or performs other blocking tasks.
+    /// The time since which sync requests have been waiting without any progress, or nil if no sync request is pending.
+    /// Unlike `busySince`, this property also covers requests that are queued behind a blocking task other than an
+    /// fsync.
     public var blockedSince: Instant? {
         busySince ?? (requests.isEmpty ? nil : running.first?.lastProgress)
     }
@@ -80,9 +81,10 @@ public struct FlushQueue: Sendable {
         return batch
     }
 
-    /// Records that `batch` has completed one fsync. A `SyncBatch` is a group of sync requests and other blocking work,
-    /// and can run several fsyncs in sequence. Without this call, the total time of these fsyncs would look like one
-    /// stalled fsync.
+    /// Records that one fsync of `batch` has finished.
+    ///
+    /// A `SyncBatch` can run several fsyncs in sequence, so it can take a long time even on a healthy disk. This call
+    /// keeps the queue from mistaking such a batch for a stalled fsync.
     public mutating func recordProgress(of batch: SyncBatch, at now: Instant) {
         guard let index = running.firstIndex(where: { $0.number == batch.number }) else { return }
         running[index].lastProgress = max(running[index].lastProgress, now)

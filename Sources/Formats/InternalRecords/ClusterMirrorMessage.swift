@@ -8,9 +8,14 @@ public import Model
 ///                                          ▼  │
 ///                                       switching ─► stopping ─► stopped
 ///
-/// A new topic starts in `mirroring`, and an existing topic starts in `logAlignment`. A topic that is being aligned or
-/// copied can enter `failed`, and leaves that phase when it is resumed. A failed topic can also be paused. Every phase
-/// before `stopping` can change to `stopping`.
+/// A topic starts in `logAlignment` if it already exists in the destination cluster. A topic that the mirror creates
+/// starts in `mirroring`.
+///
+/// The diagram omits these transitions:
+///
+/// - An error while the mirror compares or copies the logs moves the topic to `failed`. An operator can then resume or
+///   pause the topic.
+/// - Every phase before `stopping` can change directly to `stopping`.
 public enum MirrorPhase: Int8, CaseIterable, Sendable {
     /// The destination's leaders search for the offset at which their logs diverge from the source cluster's logs. No
     /// record is removed yet.
@@ -106,14 +111,14 @@ extension ClusterMirrorReport: ExtensionMessage {
     public static var tag: UInt32 { ClusterMirrorQuery.tag }
 }
 
-/// The topic configs (the *fence*) that make a source topic read-only during a planned switch to the destination
-/// cluster. The raw value of each case is the value that the fence sets for `max.message.bytes`.
+/// The topic configs that make a source topic read-only during a planned failover to the destination cluster.
 ///
-/// The fence also forces compression. Every compressed data batch is larger than 79 bytes, so producers cannot write. A
-/// transaction marker has 78 bytes and is never compressed, so open transactions can still end.
+/// The configs force compression, and set `max.message.bytes` to 78 or 79. Every compressed data batch is larger than
+/// 79 bytes, so producers cannot write. A transaction marker has 78 bytes and is never compressed, so open transactions
+/// can still end.
 ///
-/// The limits 78 and 79 have the same effect on clients. The mirror uses the two values to record in the source cluster
-/// whether the switch has completed.
+/// Both limits have the same effect on clients. The mirror uses the limit to store the failover's progress in the
+/// source cluster: 78 means pending, and 79 means completed. The raw value of each case is its limit.
 public enum SwitchFence: String, Sendable {
     /// The planned failover (`--switch`) to the destination cluster is in progress or was interrupted. The topic may be
     /// read-only in both clusters.

@@ -13,8 +13,8 @@ package struct LatestValues: Sendable {
     /// The latest record that an open transaction has written for a key.
     private struct UncommittedRecord {
         let offset: Offset
-        /// Determines what happens when the transaction commits. If true, this record's offset is stored in `committed`
-        /// for the record's key. If false, for example for a tombstone, the key is removed from `committed`.
+        /// True if this record's offset must be stored in `committed` when the transaction commits. False if the commit
+        /// must instead remove the record's key from `committed`, for example because the record is a tombstone.
         let isTrackedValue: Bool
     }
 
@@ -36,11 +36,11 @@ package struct LatestValues: Sendable {
 
     package var isEmpty: Bool { count == 0 }
 
-    /// The offset of the first record that is certainly the latest committed value of its key, or nil if there is no
-    /// such record. Compaction cannot have removed such a record.
+    /// The lowest offset among the latest committed values of all keys, or nil if there is no such value. Compaction
+    /// always retains these values.
     ///
-    /// A record is ignored if an open transaction has written a later record with the same key. The reason is that the
-    /// transaction may have committed in a part of the log that this instance has not seen yet.
+    /// A key is left out if it also has a newer record in an open transaction. That transaction may commit later in the
+    /// log, and compaction could then remove the key's older value.
     package var firstRetainedOffset: Offset? {
         committed.lazy.filter { !hasUncommittedRecord(with: $0.key) }.map(\.value).min()
     }
@@ -51,15 +51,16 @@ package struct LatestValues: Sendable {
         committed.compactMap { hash, offset in other.committed[hash] == offset ? nil : offset }
     }
 
-    /// Adds the next data record of the log. Once the record is committed, it replaces the earlier values of its key.
+    /// Adds the next data record of the log. Once the record is committed, its offset replaces the offset that is
+    /// stored for its key.
     ///
-    /// The offset of a tombstone is never stored, because replicas remove their tombstones at different times.
+    /// A tombstone only removes the stored offset. Replicas remove their tombstones at different times, so a comparison
+    /// of two logs must not expect a tombstone to be in both.
     ///
     /// - Parameter record: The record. A record without a key is ignored.
     /// - Parameter producer: The producer whose transaction contains the record, or nil if the record is already
     ///   committed.
-    /// - Parameter isTracked: True to store the record's offset as the latest offset of its key. If false, the record
-    ///   only removes the offset that was stored for its key.
+    /// - Parameter isTracked: False to treat the record like a tombstone, so that its own offset is not stored.
     package mutating func add(
         _ record: Record, inTransactionOf producer: ProducerID?, isTracked: Bool
     ) {

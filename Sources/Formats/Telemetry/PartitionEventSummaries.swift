@@ -1,7 +1,7 @@
-/// The pending summaries of events that occur for many partitions at once, such as the ISR changes after a restart.
+/// A buffer that combines log events that occur for many partitions at once, such as the ISR changes after a restart.
 ///
-/// Events with the same name and the same fields become one log line, which counts the partitions, adds up their
-/// totals and lists the first partitions by name.
+/// Events with the same name and the same fields become one log line. The line has the number of partitions and the
+/// names of the first few partitions. If the events carry counters (`totals`), the line also has each counter's sum.
 struct PartitionEventSummaries {
     /// The maximum number of partitions that one summary line in the server log lists by name.
     static let listedMax = 10

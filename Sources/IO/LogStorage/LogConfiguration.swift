@@ -26,15 +26,16 @@ public struct LogConfiguration: Hashable, Sendable {
     public var tracksProducers = true
     /// `producer.id.expiration.ms`: how long the state of an inactive producer is retained.
     public var producerExpiration: Duration = .hours(24)
-    /// True if the log must be treated as the only copy of its records. If the log has lost synced records, opening the
-    /// log then throws `midLogCorruption` or `missingRecords` instead of truncating the log. Set this value only for a
-    /// log that has no offset gaps.
+    /// True if the log must be treated as the only copy of its records. Opening such a log never truncates it to
+    /// recover from a loss of synced records, but throws `midLogCorruption` or `missingRecords`.
+    ///
+    /// Set this value to true only for a log that has no offset gaps.
     public var isOnlyCopy = false
     /// Whether disk blocks are preallocated ahead of appends. This uses extra disk space but halves the sync time.
     public var reservesAhead = true
-    /// True if a log may have remote segments even though no manifest file marks the log as tiered. That can happen if
-    /// Apache Kafka has written the log, or if the manifest was lost. The setting matters only while the log is being
-    /// opened.
+    /// True if opening a log must allow for remote segments that the log's manifest file does not mention. Such
+    /// segments can exist if the manifest file was lost, or if the log comes from Apache Kafka, which writes no
+    /// manifest files. The setting has no effect once the log is open.
     public var adoptsRemoteSegments = false
 
     public init() {}

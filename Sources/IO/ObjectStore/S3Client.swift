@@ -125,8 +125,11 @@ package final class S3Client {
         return response.body
     }
 
-    /// Returns a value of an object's user-defined metadata, or nil if the object does not exist. The value is empty if
-    /// the object has no metadata with that name, or if the object is empty or archived and therefore cannot be read.
+    /// Returns the value of the user-defined metadata entry `name` of an object, or nil if the object does not exist.
+    /// Returns an empty string if the object has no such entry.
+    ///
+    /// This method gets the metadata by reading the object's first byte. That read fails for an empty or archived
+    /// object, and the result is also an empty string in that case.
     package func metadataValue(named name: String, of key: String) throws(ObjectStoreError)
         -> String?
     {

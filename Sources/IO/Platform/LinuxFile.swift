@@ -25,8 +25,8 @@ public final class LinuxFile: PageCachedFile {
     private let isWatched = Atomic<Bool>(false)
     private let unchecked = Mutex(UnverifiedRanges())
     /// The byte ranges that were already in the file when this process opened it, and that have not been checked for
-    /// corruption yet. `markVerified` removes a range after the check. `close` leaves the unchecked ranges of this
-    /// property in the page cache.
+    /// corruption yet. `markVerified` removes a range after the check. Closing the file evicts the ranges in
+    /// `unchecked` from the page cache, but does not evict the ranges in `inherited`.
     private let inherited = Mutex(UnverifiedRanges())
     /// True if the file has byte ranges that have not been checked for corruption yet. The properties `unchecked` and
     /// `inherited` store these ranges, each behind a lock. While this flag is false, the zero-copy send path can skip

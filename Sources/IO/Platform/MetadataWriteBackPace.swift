@@ -6,14 +6,14 @@ internal import Model
 /// directory blocks themselves are still dirty. Linux writes all of these blocks in one burst every 30 seconds. With
 /// 1,000 busy logs, that burst stalls a disk that allows 3,000 writes per second for half a second or more.
 struct MetadataWriteBackPace {
-    /// The minimum number of logs that must be waiting for a flush before `syncfs` calls are scheduled. With fewer
-    /// logs, the kernel's periodic write-back of file system metadata is too small to delay acknowledgements.
+    /// `syncfs` calls are scheduled only while at least this many logs are waiting for a flush. Fewer logs produce so
+    /// little dirty file system metadata that the kernel can write it in one burst without delaying acknowledgements.
     static let busyLogsMin = 128
     /// The number of fsyncs between two `syncfs` calls. Each fsync leaves about one dirty metadata block.
     static let syncsPerPortion = 128
-    /// The pause after a `syncfs` call, as a multiple of the call's duration. Besides the file system's metadata, the
-    /// call also writes the dirty pages of all files, such as the segments of topics that are configured not to sync.
-    /// The pause limits the share of the disk's time that these writes take.
+    /// The pause after a `syncfs` call, as a multiple of the call's duration. The pause limits the share of time that
+    /// the disk spends on `syncfs`. A call can be expensive, because it writes the dirty pages of all files, including
+    /// the segments of topics that are configured not to sync.
     static let pauseFactor = 10
 
     private var syncCount = 0

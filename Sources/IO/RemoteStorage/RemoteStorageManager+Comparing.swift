@@ -18,9 +18,9 @@ public struct LocatedSegment: Sendable {
 /// conflict arises if two clusters have each appended their own records to a copy of the same log
 /// (docs/design/tiered-storage.md).
 public struct SegmentConflict: Sendable, CustomStringConvertible {
-    /// The IDs of the segments that must not be added to the remote log metadata. A conflict involves two segments. If
-    /// neither segment is in the metadata yet, the list has both IDs, because it is unknown which segment belongs to
-    /// this cluster's log.
+    /// The IDs of the conflicting segments that must not be added to the remote log metadata. If one of the two
+    /// segments is already in the metadata, only the other segment is rejected. Otherwise both segments are rejected,
+    /// because it is unknown which segment belongs to this cluster's log.
     public let rejected: [UUID]
     public let offset: Offset
     /// A sentence that describes the conflict and names the objects of both segments.
@@ -64,9 +64,9 @@ extension RemoteStorageManager {
                         isOtherIndexed: isFirstIndexed || isSecondIndexed, offset: offset))
             }
         }
-        // First compare the new segments with the segments that are already in the remote log metadata. A new segment
-        // that conflicts with such a known segment belongs to another log. The remaining comparisons skip the
-        // conflicting segment, so that it cannot cause a valid new segment to be rejected.
+        // First compare the new (`unindexed`) segments with the segments in the remote log metadata, and only then with
+        // each other. A new segment that conflicts with a segment in the metadata was uploaded by another cluster. The
+        // later comparisons skip that segment. Otherwise it could cause a valid new segment to be rejected.
         let ordered = overlaps.filter(\.isOtherIndexed) + overlaps.filter { !$0.isOtherIndexed }
         compare(ordered[...], foreign: [], after: [], completion: completion)
     }
@@ -135,9 +135,10 @@ extension RemoteStorageManager {
         }
     }
 
-    /// Reads the batch at `offset`, verifies its CRC, and returns its header. If the segment is damaged or its
-    /// encryption key is missing, the result is nil instead of an error, because every later read of the segment
-    /// reports that problem.
+    /// Reads the batch at `offset`, verifies its CRC, and returns its header.
+    ///
+    /// Returns nil if the segment is damaged or its encryption key is missing. This method does not need to report
+    /// these two problems as errors, because any ordinary read of the segment will report them.
     private func readIntactHeader(
         at offset: Offset, of segment: RemoteSegment,
         completion: @escaping Completion<RecordBatchHeader?>

@@ -302,8 +302,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Stores `summary` in the command's result. If `rejection` is set, this method throws it as an error (a dry run
-    /// only adds a warning). A rejection tells the operator to repeat the command with an additional flag.
+    /// Stores `summary` in the command's result. `rejection` is a message that asks the operator to repeat the command
+    /// with an additional flag. If it is set, a real run fails with that message, and a dry run adds it as a warning.
     private func report(_ summary: [String], rejection: String?) throws(MirrorError) {
         result.summary = summary.map { $0.truncated(toBytes: 4_000) }
         guard let rejection else { return }
@@ -390,8 +390,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Marks the planned failover (`--switch`) as completed in the configs of the source cluster's read-only topics. If
-    /// this config change fails, the command only prints a warning, because the topics stay read-only anyway.
+    /// Records that the planned failover (`--switch`) has completed, by changing the source cluster's configs of
+    /// `topics`. These topics stay read-only even if the change fails, so a failure only adds a warning.
     private func completeFences(
         of topics: [Identifier], with client: SourceCluster, then: @escaping () -> Void
     ) {
@@ -456,8 +456,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Begins a failover once all partition leaders have reported how far they have copied, or at `deadline`. A
-    /// partition without a report is truncated to its failover offset in the metadata, even if it has more records.
+    /// Waits until all leaders have reported their copy progress or until `deadline`, and then begins the failover. If
+    /// a report is missing, that partition is truncated to the offset that the mirror last stored in the metadata.
     private func stop(until deadline: Instant) throws(MirrorError) {
         guard let choice = FailoverChoice(rawValue: command.failoverChoiceCode) else {
             throw MirrorError("The failover choice \(command.failoverChoiceCode) is not supported.")

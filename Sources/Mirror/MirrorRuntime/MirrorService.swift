@@ -10,11 +10,11 @@ package import Mirroring
 package import TextFormats
 
 extension ClusterMirrorBackend {
-    /// Creates the backend that connects to the mirrors' source clusters with Martlet's Kafka client, on the event
-    /// loops of the shards.
+    /// Creates a backend that uses Martlet's Kafka client to connect to each mirror's source cluster. The clients run
+    /// on the broker's event loops.
     ///
-    /// - Parameter configure: Applies a mirror's client properties, except `bootstrap.servers`, and returns the
-    ///   warnings about these properties.
+    /// - Parameter configure: Applies a mirror's client properties, except `bootstrap.servers`, to a client
+    ///   configuration. Returns any warnings about the properties.
     package init(
         configure: @escaping @Sendable (inout ClientConfiguration, Properties) throws -> [String]
     ) {

@@ -11,8 +11,8 @@ package import Model
 /// The lost records may also have moved replicas or changed retention. The snapshot therefore forbids the brokers to
 /// delete data until an operator confirms the recovery (`DeletionHold`).
 package struct RecoveredMetadata {
-    /// The amount by which the recovery raises the metadata log offset. A broker epoch is an offset in that log, so the
-    /// new broker epochs exceed the epochs that the lost controllers have assigned.
+    /// The amount that a quorum recovery adds to the end offset of the metadata log. Broker epochs are offsets in that
+    /// log, so this jump makes new broker epochs higher than those assigned before the quorum was lost.
     package static let offsetIncrease: Int64 = 1_000_000_000
     /// The amount by which the recovery raises the Raft term and each partition's leader epoch.
     package static let epochIncrease: Int32 = 100_000
@@ -59,9 +59,10 @@ package struct RecoveredMetadata {
                 records.append(.registerBroker(broker))
             case .partition(let partition):
                 var recovered = try recover(partition, in: image, lostBrokers)
-                // If all eligible replicas have lost their logs, the controller elects the last known leader. But if
-                // that leader was a voter of the old metadata quorum, it may have lost its disk. In that case, replace
-                // the last known leader with `survivor`, the node on which the quorum is being recovered.
+                // The controller elects a partition's last known leader if all eligible replicas have lost their logs.
+                // A voter of the old metadata quorum is a bad choice for that election, because the voter may have lost
+                // its disk. So if the last known leader is such a voter, replace it with `survivor`, the node on which
+                // the quorum is being recovered.
                 if let last = recovered.lastKnownElr?.first, formerVoters.contains(BrokerID(last)),
                     partition.replicas.contains(survivor.rawValue), !lostBrokers.contains(survivor),
                     recovered.eligibleLeaderReplicas?.contains(last) == true,
@@ -83,9 +84,11 @@ package struct RecoveredMetadata {
         startDeletionHold(in: image, probedBrokers: probedBrokers)
     }
 
-    /// Appends the configs that start a `DeletionHold`, which stops the brokers from deleting logs until the operator
-    /// confirms the recovered metadata. The configs replace the values of an earlier recovery. They name every broker
-    /// that may have logs, so that the hold still applies to a broker that is down when the operator confirms.
+    /// Appends the config records that forbid the brokers to delete logs until the operator confirms the recovered
+    /// metadata (see `DeletionHold`). These records overwrite the values from any earlier recovery.
+    ///
+    /// The hold lists every broker that may have logs. The operator's confirmation releases only the running brokers,
+    /// so a broker that is down at that time stays on the list.
     private mutating func startDeletionHold(in image: MetadataImage, probedBrokers: Set<BrokerID>) {
         var brokers = probedBrokers.union(image.deletionHold.brokers)
         brokers.formUnion(image.allBrokers.map(\.id))
@@ -112,12 +115,11 @@ package struct RecoveredMetadata {
         let surviving = complete.filter { !lostBrokers.contains(BrokerID($0)) }
         let lastLeader = stored.leader >= 0 ? stored.leader : stored.lastKnownElr?.first
         let isLastLeaderLost = lastLeader.map { lostBrokers.contains(BrokerID($0)) } ?? true
-        // If the last leader and all ISR and ELR members are lost, and exactly one other replica survives, that replica
-        // becomes the leader.
+        // Handle a partition that has lost its last leader and all members of its ISR and ELR. If only one replica is
+        // left, make that replica the next leader.
         //
-        // That replica may in fact still be in sync. The stored metadata shows it outside the ISR, but the record that
-        // removed it from the ISR may never have been committed. This can happen if the record was written during the
-        // surviving node's controlled shutdown.
+        // That replica may even be in sync, although the stored ISR does not list it. For example, a controlled
+        // shutdown of its node may have written an ISR change that removed the replica but was never committed.
         var onlyCopy: Int32?
         if surviving.isEmpty, isLastLeaderLost, let topic = image.topic(TopicID(stored.topicID)) {
             unavailablePartitions.append(TopicPartition(topic.name, stored.partitionID))

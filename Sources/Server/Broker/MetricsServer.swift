@@ -13,9 +13,9 @@ extension HTTPResponse {
 /// The listener for `GET /metrics`, `/ready` and `/live`. It listens on `http.listener` and runs on
 /// `NodeEnvironment.httpLoop`.
 ///
-/// The listener does not parse requests itself. It first offers each connection to the web console. If the console
-/// declines, the listener passes the connection to a separate HTTP server in this process. Because the console and that
-/// HTTP server handle different connections, they cannot delay each other (docs/design/tools-and-console.md).
+/// The listener only routes connections. It shows the first bytes of each connection to the web console, which takes
+/// the connections that are meant for it. All other connections go to a separate HTTP server in this process. The
+/// console and that server share no connections, so they cannot delay each other (docs/design/tools-and-console.md).
 final class MetricsServer: Sendable {
     /// The maximum number of connections that have not yet sent the start of a request.
     private static let unreadConnectionsMax = 128

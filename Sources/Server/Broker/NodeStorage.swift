@@ -29,9 +29,10 @@ final class NodeStorage {
         self.bootstrap = bootstrap
     }
 
-    /// Reserves disk space in a log directory (`DiskReserve`). If the disk is already full, this method instead
-    /// releases a part of the space that the node reserved in its previous run, so that the partition logs can be
-    /// opened.
+    /// Reserves disk space in a log directory (`DiskReserve`).
+    ///
+    /// If the disk is already full, this method reserves nothing. Opening the partition logs needs some free space, so
+    /// the method releases a part of the space that the node reserved in its previous run.
     private static func reserveSpace(
         in directory: LogDirectoryHandle, _ all: [LogDirectoryHandle], _ fileSystem: any FileSystem,
         _ log: Log, tailBytes: Int

@@ -67,9 +67,9 @@ package final class BrokerLifecycleManager {
     var readyToServe: (() -> Void)?
     /// Called when the controlled shutdown has finished and the process may stop.
     var shutdownCompleted: (() -> Void)?
-    /// Called after each failed registration attempt, once this broker has detected that another process uses the same
-    /// broker ID. The argument is true if the active controller responded with DUPLICATE_BROKER_REGISTRATION, and false
-    /// for any other failure.
+    /// Called when a registration attempt fails and this broker already knows that another process uses its broker ID.
+    /// The argument is true if the active controller responded with DUPLICATE_BROKER_REGISTRATION, and false for any
+    /// other failure.
     var duplicateRejected: ((_ hasReachedController: Bool) -> Void)?
     /// Called when this manager needs an immediate check of whether the storage is stalled. The callback must run the
     /// check and pass the result to `storageChecked`.
@@ -228,9 +228,11 @@ package final class BrokerLifecycleManager {
             return
         }
         guard !idConflicts.isDuplicate else { return retryAsDuplicate(after: cause) }
-        // Extend the registration deadline while the quorum has no leader. The voters of a new cluster may start in any
-        // order, and the quorum needs all of them, so failing and restarting this node would not help. Do not extend
-        // the deadline if the cause is a cluster ID mismatch, because waiting cannot resolve a mismatch.
+        // Extend the registration deadline while the quorum has no leader. A new cluster needs all of its voters to
+        // elect a leader, and some voters may start late. Restarting this node would not help in that case.
+        //
+        // Do not extend the deadline if the quorum has no leader because of a cluster ID mismatch. Waiting cannot
+        // resolve such a mismatch.
         if controllerID == nil, quorumFailureCause() == nil, registrationDeadline != nil {
             registrationDeadline = loop.now + node.configuration.registrationTimeout
         } else if let registrationDeadline, loop.now >= registrationDeadline {

@@ -6,13 +6,14 @@ internal import ServerCore
 internal import Wire
 internal import WireMessages
 
-/// The monitor that runs two connectivity checks on a broker, so that the broker's health metrics agree with the
-/// results of the command-line tools (docs/design/health.md). Confined to the metadata loop.
+/// The monitor that runs two connectivity checks on a broker. The command-line tools detect the same problems, and
+/// these checks make the broker's health metrics agree with the tools (docs/design/health.md). Confined to the metadata
+/// loop.
 ///
-/// - A broker without contact to a controller asks other brokers whether they have contact. The responses distinguish
-///   an isolated broker from a lost quorum.
-/// - The only broker of a cluster has no peer that probes it, so it connects to its own advertised address. It stops
-///   when a probe has succeeded, or when a client has used an advertised address.
+/// - If the broker cannot reach a controller, the monitor asks the other brokers whether they can. Their responses show
+///   whether this broker is isolated or the quorum is lost.
+/// - In a single-broker cluster, no other broker can test the broker's advertised address, so the monitor connects to
+///   that address itself. It repeats this test until the test succeeds or a client has used an advertised address.
 final class ConnectivityMonitor {
     private static let interval = Duration.seconds(2)
     private static let requestTimeout = Duration.seconds(5)
@@ -115,11 +116,11 @@ final class ConnectivityMonitor {
 }
 
 extension PeerError {
-    /// True if the error shows that the request did not arrive at the expected broker.
+    /// True if the error shows that a request did not arrive at the expected broker.
     ///
-    /// The only broker of a cluster sends such a request to itself, to test its own address. That broker may have no
-    /// trust store and no credentials for the connection. A failed TLS handshake or login therefore does not indicate a
-    /// wrong address.
+    /// A failed TLS handshake or login does not count. In a single-broker cluster, the broker tests its address by
+    /// sending a request to itself. That broker may have no trust store and no credentials, so the handshake or login
+    /// can fail although the address is correct.
     fileprivate var indicatesWrongAddress: Bool {
         switch self {
         case .disconnected(.failed(let error)): ![.insecure, .reset].contains(error.kind)

@@ -6,12 +6,13 @@ internal import Raft
 internal import ServerCore
 
 extension ControlPlane {
-    /// Stops a combined broker and controller node from taking part in the quorum once another running process is known
-    /// to have the same node ID (docs/design/replication.md). Two processes that act as the same voter would break
-    /// Raft's majorities.
+    /// Stops a combined broker and controller node from taking part in the quorum, because another running process has
+    /// the same node ID (docs/design/replication.md). Two processes that act as the same voter would break Raft's
+    /// majorities.
     ///
-    /// The node then no longer learns of new quorum leaders. Its broker therefore sends its registration requests to
-    /// each voter in turn until it reaches the active controller, so that the ID conflict continues to be reported.
+    /// The node's broker keeps trying to register, so that the active controller keeps reporting the duplicate ID.
+    /// Outside the quorum, the node does not learn which voter is the active controller. This method therefore points
+    /// the broker to the next voter whenever `hasReachedController` is false.
     func isolateDuplicateController(hasReachedController: Bool) {
         guard controller != nil else { return }
         snapshots.stop()

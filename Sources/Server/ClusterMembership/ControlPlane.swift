@@ -12,9 +12,12 @@ package import Raft
 package import ServerCore
 internal import Telemetry
 
-/// The node's control plane: the controller, the replay of the metadata log and all clients of the active controller.
-/// It owns every component on the metadata loop and is confined to that loop. It reaches Raft and the broker lifecycle,
-/// which run on the quorum loop, only by posting work.
+/// The node's control plane. It consists of the controller, the replay of the metadata log, and all components that
+/// send requests to the active controller.
+///
+/// This object owns every component that runs on the metadata event loop, and must be used only on that loop. Raft and
+/// the broker lifecycle manager run on the quorum event loop, so this object calls them only through closures that it
+/// queues on that loop.
 package final class ControlPlane {
     let node: Node
     package let loop: any EventLoop
@@ -317,9 +320,12 @@ package final class ControlPlane {
         handle.fail(.file(cause), log: node.log, notifying: logOwners[0])
     }
 
-    /// Removes the stored broker epoch from each log directory before the broker requests a controlled shutdown. The
-    /// next startup then knows the previous broker epoch only if it finds a clean shutdown marker. A process that is
-    /// killed during the shutdown is therefore not mistaken for one that has shut down cleanly.
+    /// Removes the broker epoch from the registration file in each log directory. Called before the broker requests a
+    /// controlled shutdown.
+    ///
+    /// A broker that reports its previous epoch at startup counts as having shut down cleanly. After this call, only
+    /// the clean shutdown marker can supply that epoch. A broker that is killed during the shutdown writes no marker,
+    /// so its shutdown counts as unclean.
     private func withdrawStoredRegistration(then completion: @escaping () -> Void) {
         var missing = 1
         let directoryDone = {

@@ -11,9 +11,11 @@ internal import WireMessages
 /// The component that keeps the logs of deleted topics on a broker, and restores the logs if a topic is undeleted
 /// (docs/design/replication.md and decision 0154). Confined to the metadata loop.
 ///
-/// The manager runs repeatedly while the cluster has a deleted topic. In each pass, the shards continue to restore the
-/// logs of undeleted topics, and the log directories release the retained logs that are no longer needed. The pass also
-/// reports this broker's retained logs to the controller, unless the metadata already contains that report.
+/// While the cluster has a deleted topic, the manager periodically does the following:
+///
+/// - It lets each shard make progress on restoring the logs of undeleted topics.
+/// - It lets each log directory release the kept logs that are no longer needed.
+/// - It tells the controller which logs this broker has kept, if the metadata does not show that yet.
 final class DeletedTopicManager {
     private typealias Copy = DeletedTopicReport.PartitionCopy
 

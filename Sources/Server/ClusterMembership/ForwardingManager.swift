@@ -162,9 +162,12 @@ package final class ForwardingManager {
         }
     }
 
-    /// Returns true if the Envelope response contains a response to relay to the client. A Martlet controller that
-    /// resigns while it handles a request returns NOT_CONTROLLER together with such a response. The request may have
-    /// been executed, so the broker relays the error, and Martlet's own client decides whether to retry.
+    /// Returns true if the Envelope response has an embedded response that the broker must relay to the client.
+    ///
+    /// This is normally the case only if the Envelope response has no error. However, a Martlet controller that resigns
+    /// while it handles a request returns NOT_CONTROLLER and also embeds an error response. The broker must not retry
+    /// that request, because it may have been executed. The broker relays the embedded response instead, and Martlet's
+    /// client decides whether to retry.
     private static func hasResponseToRelay(_ response: EnvelopeResponse) -> Bool {
         response.errorCode == .none
             || (response.errorCode == .notController && response.responseData?.isEmpty == false)

@@ -4,9 +4,11 @@ internal import Telemetry
 
 /// The detector of a hung metadata loop. Confined to the quorum loop.
 ///
-/// Raft and the heartbeats continue while the metadata loop is busy, so a node with a hung metadata loop would keep the
-/// quorum's leadership and its partitions for ever (decision 0510). The watchdog counts its own timer ticks, so a pause
-/// of the whole process does not count as a hang.
+/// Raft and the broker heartbeats keep running when the metadata loop hangs. Without this watchdog, the node would look
+/// healthy, and would remain the leader of the quorum and of its partitions forever (decision 0510).
+///
+/// The watchdog measures a hang in timer ticks instead of elapsed time. No ticks occur while the whole process is
+/// paused, so such a pause does not count as a hang.
 final class MetadataLoopWatchdog {
     private static let tickInterval = Duration.seconds(1)
     /// The initial number of one-second timer ticks after which an unresponsive metadata loop counts as hung. The limit

@@ -71,9 +71,11 @@ package final class MetadataPublisher {
     private var hasACLChanges = true
     /// True if replayed SCRAM credential changes have not been published to the shards yet.
     private var hasNewCredentials = true
-    /// The end offset and epoch that the local metadata log had at startup. At startup, the shards (the broker's event
-    /// loops) already receive the SCRAM credentials as of this offset. Until the replay of the log reaches this offset,
-    /// the replayed credentials may be outdated, and must not be passed to the shards.
+    /// The end offset and epoch that the local metadata log had at startup.
+    ///
+    /// The broker's event loops start with the SCRAM credentials from the whole local log. The publisher then replays
+    /// that log, and so passes through older versions of the credentials. The publisher must not send credentials to
+    /// the event loops until the replay has reached this position.
     var storedEnd = OffsetAndEpoch(offset: .zero, epoch: .zero)
     /// True once the replay has reached `storedEnd`, the position at which the local metadata log ended at startup.
     ///
@@ -233,9 +235,12 @@ package final class MetadataPublisher {
         published?(delta)
     }
 
-    /// Stores in the `SetAsideRegistry` whether deletions on this broker are suspended after a quorum recovery
-    /// (`DeletionHold`), and logs any change. Call this method before the shards apply `image`, because applying the
-    /// image can move records out of the logs into the set-aside store.
+    /// Tells the `SetAsideRegistry` whether this broker must suspend the deletion of records, and logs any change.
+    /// Deletion is suspended after the controller quorum was recovered from metadata that may be outdated
+    /// (`DeletionHold`).
+    ///
+    /// Call this method before the shards apply `image`, because applying the image can already remove records from the
+    /// logs.
     private func publishDeletionHold(of image: MetadataImage) {
         let wasHeld = node.setAside.isDeletionHeld == true
         let isHeld = image.deletionHold.covers(node.configuration.nodeID)
@@ -283,9 +288,11 @@ package final class MetadataPublisher {
 }
 
 extension MetadataRecord {
-    /// True if the record changes a `balancer.…` config, or a config that stores the state of tiered storage. Other
-    /// config changes make a node reload its dynamic configs, including its TLS keys. These configs are exempt, because
-    /// they change often and are read directly from the metadata image.
+    /// True if the record changes a config that stores state of the balancer (`balancer.…`) or of tiered storage.
+    ///
+    /// A config change normally makes a node reload its dynamic configs, including its TLS keys. The node skips the
+    /// reload for the balancer and tiered storage state, because that state changes often and is read directly from the
+    /// metadata image.
     fileprivate var storesClusterState: Bool {
         guard case .config(let record) = self else { return false }
         return record.name.hasPrefix("balancer.")

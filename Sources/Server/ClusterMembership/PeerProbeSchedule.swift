@@ -16,9 +16,9 @@ struct PeerProbeSchedule {
     private struct State {
         /// The number of ticks since the first probe that has not succeeded, or nil after a successful probe.
         var failingTicks: Int?
-        /// The number of ticks during which a probe was connected to the peer and was waiting for the response.
-        /// `failingTicks` includes these ticks, but they do not count toward the timeout that makes the peer
-        /// unreachable.
+        /// The part of `failingTicks` that probes have spent connected to the peer and waiting for its response. A tick
+        /// is one `tickInterval`. The peer counts as unreachable once `failingTicks - waitingTicks` reaches the
+        /// timeout.
         var waitingTicks = 0
         /// The number of ticks since the last probe started.
         var ticksSinceProbe = PeerProbeSchedule.ticksBetweenProbes
@@ -95,8 +95,9 @@ struct PeerProbeSchedule {
         states[peer] = state
     }
 
-    /// The peers to which every probe has failed for at least the timeout, sorted by ID. Unlike `results`, this list
-    /// omits a peer as soon as one probe has succeeded again.
+    /// The peers to which every probe has failed for at least the timeout, sorted by ID. One successful probe removes a
+    /// peer from this list. In contrast, `results` reports the peer as reachable again only after
+    /// `successesForRecovery` successful probes in a row.
     var failingPeers: [BrokerID] {
         states.filter { $1.failingTicks ?? 0 >= timeoutTicks }.map(\.key.id).sorted()
     }

@@ -93,9 +93,9 @@ final class PeerProber {
         targets = Dictionary(candidates.map { ($0.peer.id, $0) }) { $1 }
         let peers = PeerProbeSchedule.peers(
             of: node.configuration.nodeID, among: candidates.map(\.peer))
-        // A broker that has accepted the connection but has not responded yet does not count as unreachable, because it
-        // could then lose its leaderships. A slow voter needs no such exception, because reporting a voter as
-        // unreachable changes nothing in the cluster.
+        // Keep waiting for a broker that has accepted the connection but has not responded yet. Reporting such a slow
+        // broker as unreachable could cost it its partition leaderships. A slow voter is reported as unreachable,
+        // because a report about a voter changes nothing in the cluster.
         let waiting = listener == .broker ? connections.filter(\.value.isEstablished) : [:]
         for peer in schedule.tick(peers: peers, waiting: Set(waiting.keys)) {
             if let target = targets[peer.id] { probe(target) }

@@ -16,9 +16,9 @@ enum StallFencing: Equatable {
 
     /// Updates the state with the result of a check for stalled storage.
     ///
-    /// - Parameter isFenced: True if the broker is already fenced. A fenced broker with stalled storage immediately
-    ///   asks to stay fenced. An unfenced broker asks to be fenced only after a test has shown that the controller can
-    ///   still commit metadata records.
+    /// - Parameter isFenced: True if the broker is already fenced. If the storage is stalled, a fenced broker
+    ///   immediately asks to stay fenced. An unfenced broker first asks the controller to commit a metadata record, to
+    ///   confirm that the controller still works. Only after that commit does the broker ask to be fenced.
     mutating func storageChecked(isStalled: Bool, isFenced: Bool, hasActivePeer: Bool) {
         if isStalled, isFenced || self == .requestingFence {
             self = .requestingFence
@@ -29,9 +29,10 @@ enum StallFencing: Equatable {
         }
     }
 
-    /// Records that the controller has committed a metadata record as a test. A broker with stalled storage requests
-    /// this test in a heartbeat before it asks to be fenced, because fencing helps only if the controller can still
-    /// commit changes.
+    /// Records that the controller has proved that it can still commit metadata changes.
+    ///
+    /// A broker with stalled storage wants to be fenced, but fencing requires a commit. So the broker first asks the
+    /// controller, in a heartbeat, to commit a test record. Call this method when that commit has succeeded.
     ///
     /// - Returns: True if the caller must now check again whether the storage is stalled.
     mutating func commitConfirmed() -> Bool {

@@ -8,13 +8,13 @@ internal import Replicas
 internal import Replication
 internal import ServerCore
 
-/// Commits the group offsets that mirrors have copied from their source clusters to the group coordinators of one
-/// shard. When a mirror removes records, this writer also makes the shard's share coordinators discard the delivery
-/// state of these records.
+/// Commits mirrored consumer group offsets to the group coordinators of one shard. A shard is the part of a broker that
+/// runs on one event loop. When a mirror removes records, this writer also makes the shard's share coordinators discard
+/// the delivery state of these records.
 ///
-/// A copied offset must not reach a coordinator after the topic has failed over. The writer therefore runs on the
-/// coordinators' event loop, and reads the copied offsets from the shard's own metadata image. As soon as that image
-/// shows the failover, no more copied offsets can arrive.
+/// Once a topic has failed over, the writer must commit no more mirrored offsets for that topic. To guarantee this, the
+/// writer runs on the coordinators' event loop and reads the offsets from the coordinators' metadata image. The writer
+/// thus sees the failover at the same moment as the coordinators.
 final class MirroredOffsetWriter {
     /// The state of one attempt to write all copied group offsets of one topic to this shard's coordinators.
     private final class Pass {
@@ -29,9 +29,9 @@ final class MirroredOffsetWriter {
     /// The leader epochs of this shard's active group coordinators and share coordinators, as of the latest call of
     /// `write(_:service:)`.
     private var coordinatorEpochs: [PartitionKey: LeaderEpoch] = [:]
-    /// For each mirrored topic, the latest attempt to commit the consumer group offsets that were copied from the
-    /// source cluster. An entry is discarded if the topic's mirror state or the coordinators change, so that the
-    /// offsets are committed again.
+    /// For each mirrored topic, the latest attempt to commit the source cluster's consumer group offsets in this
+    /// cluster. The attempt is forgotten when the topic's mirror state changes, or when the leadership of a group
+    /// coordinator or share coordinator on this shard changes. The writer then commits the offsets again.
     private var passes: [TopicID: Pass] = [:]
     /// For each topic, the consumer groups that were active (had members) in this cluster when this writer last tried
     /// to commit the group offsets from the source cluster.
@@ -47,9 +47,10 @@ final class MirroredOffsetWriter {
         if replicaManager.mirroredTopics[id] == nil { groupsWithMembers[id] = nil }
     }
 
-    /// Returns the partitions of `internalTopic` (`__consumer_offsets` or `__share_group_state`) whose coordinators run
-    /// on this shard. The list is empty until this writer has finished updating the groups' offsets for all of the
-    /// mirrored `topics`.
+    /// Returns the partitions of `internalTopic` whose coordinators run on this shard, once these coordinators have
+    /// stored the mirrored group offsets of all `topics`. Until then, returns an empty list.
+    ///
+    /// - Parameter internalTopic: `__consumer_offsets` or `__share_group_state`.
     func finishedPartitions(of internalTopic: Identifier, for topics: [TopicID]) -> [Int32] {
         let isFinished = topics.allSatisfy { id in
             passes[id].map { $0.pendingCount == 0 && $0.isSuccessful } ?? false
@@ -124,10 +125,9 @@ final class MirroredOffsetWriter {
                 // A group that already consumes the mirrored topic keeps its own offset if all of the following hold:
                 // - The offset is ahead of the offset that was copied from the source cluster.
                 // - The offset is not beyond the point at which the failover truncates the log.
-                // - After a failback, the offset is beyond the last record that both clusters had in common.
-                //
-                // The last condition is needed because the group may have committed a lower offset together with output
-                // records. The failback may have removed these output records.
+                // - The offset is above `sharedEndOffset`, the point at which a failback found the two clusters' logs
+                //   to diverge. An offset up to that point may have been committed together with output records that
+                //   the failback has removed.
                 let cut = state.partitions[Int(wanted.index)]
                 let isOwnProgress = offset > max(wanted.offset, cut.sharedEndOffset)
                 if hasMembers, isOwnProgress, offset <= cut.endOffset { continue }
@@ -137,9 +137,9 @@ final class MirroredOffsetWriter {
             (entry.offset, entry.metadata) = (Offset(wanted.offset), wanted.metadata)
             request.entries.append(entry)
         }
-        // Submit the offset commit even if it has no entries, in order to wait for replication. The coordinator
-        // responds only after the group's earlier writes are replicated. Until then, the mirror must not treat the
-        // group's offsets for this topic as written.
+        // Submit the offset commit even if it has no entries. The mirror must not treat the group's offsets as written
+        // before they are replicated. An empty commit waits for that replication, because the coordinator responds only
+        // after the group's earlier writes are replicated.
         commit(request, with: coordinator, in: pass)
     }
 
@@ -149,9 +149,9 @@ final class MirroredOffsetWriter {
     private func lowerOffsetsBeyondCut(
         of topic: TopicImage, _ state: MirroredTopicState, in pass: Pass
     ) {
-        // During a failback, use the start time of the failback as the commit timestamp of the lowered offsets. If the
-        // timestamp were the current time, `rewindDivergentOffsets` would assume that the group itself had committed
-        // these offsets after the failback.
+        // In a failback, the topic is mirrored back to this cluster after an earlier failover. `rewindDivergentOffsets`
+        // then looks for offsets that were committed no later than the start of the failback. Use that start time as
+        // the commit time here, so that `rewindDivergentOffsets` still finds the offsets that this method changes.
         let isDivergent = state.phase == .logTruncation && state.failbackTimeMs >= 0
         let time = isDivergent ? Timestamp(state.failbackTimeMs) : nil
         moveOffsets(of: topic, state, time: time, in: pass) { _, index, current in
@@ -171,12 +171,12 @@ final class MirroredOffsetWriter {
         }
     }
 
-    /// Rewinds consumer groups to the log start offset after a failback. A committed offset is rewound if it was
-    /// committed in this cluster before the failback, and the source cluster has no offset for that group and
-    /// partition.
+    /// After a failback, rewinds the consumer groups that began to consume a partition between the failover and the
+    /// failback. The failback has removed the output that their applications wrote in that period. These groups must
+    /// process their input again, so they restart at the log start offset.
     ///
-    /// Such a group began to consume the partition between the failover and the failback. The failback has removed the
-    /// output that the group's application wrote in that period, so the group must process its input again.
+    /// This method recognizes such a group by two facts: the group's offset in this cluster was committed before the
+    /// failback, and the source cluster has no offset for the same group and partition.
     private func rewindDivergentOffsets(
         of topic: TopicImage, _ state: MirroredTopicState,
         except groups: [MirroredGroupOffsets.Group], in pass: Pass, isCopied: (Identifier) -> Bool

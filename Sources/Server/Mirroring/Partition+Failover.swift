@@ -12,16 +12,17 @@ internal import ServerCore
 /// The transaction markers that a leader appends during the failover of a cluster mirror, after the failover has
 /// truncated the log.
 extension Partition {
-    /// The next transaction marker that the failover must append, or nil if the log has all required markers.
+    /// The next transaction marker that the failover must append, or nil if the log needs no more markers. The failover
+    /// appends these markers, in this order:
     ///
-    /// The failover first ends each open transaction. The log may also contain a producer ID from the source cluster
-    /// that this cluster has assigned to one of its own producers. In that case, a final marker resets the log's
-    /// producer state. Without that reset, the local producer could be fenced, or its batches could be mistaken for
-    /// duplicates.
+    /// 1. One marker for each open transaction, which ends that transaction.
+    /// 2. A special marker that clears the log's producer state. This marker is needed only if a producer ID in the
+    /// mirrored records may also belong to a producer of this cluster. Without the marker, that local producer could be
+    /// fenced, or its batches could be mistaken for duplicates.
     ///
-    /// No marker is needed if the failover cancels a failback (the mirroring back to the original cluster) before the
-    /// failback has changed the log. The open transactions then belong to this cluster, so this cluster's transaction
-    /// coordinators end them.
+    /// A failover can also cancel a failback, which mirrors records back to the original cluster. If the failback has
+    /// not changed the log yet, the value is nil. The log's open transactions are local in that case, and this
+    /// cluster's transaction coordinators will end them.
     var nextFailoverMarker: (producer: ProducerID, epoch: Int16, marker: EndTransactionMarker)? {
         guard let mirror, !mirror.cut.keepsOwnRecords, let producers = log.producers else {
             return nil

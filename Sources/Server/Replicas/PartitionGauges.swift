@@ -36,9 +36,9 @@ package final class PartitionGauges {
     /// The number of gauge refreshes between log size updates, which are costly because they sum over all segments.
     private static let roundsBetweenSizes = 10
     private var round = 0
-    /// The number of gauge refreshes within which a newly elected leader of a tiered topic must finish comparing its
-    /// log with the remote segments. If the comparison takes longer, the metrics and the health checks report the log
-    /// as unusable.
+    /// A newly elected leader of a tiered topic first compares its log with the remote segments. This constant limits
+    /// how long that comparison can take before the metrics and the health checks report the log as unusable. The unit
+    /// is the interval between two updates of the gauges.
     private static let remoteCheckRoundsMax = 30
     /// For each partition whose log is currently unusable, the number of consecutive refreshes of the gauges during
     /// which that log has been unusable.

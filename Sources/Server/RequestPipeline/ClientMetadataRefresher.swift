@@ -4,17 +4,20 @@ internal import Ports
 internal import ServerCore
 internal import Telemetry
 
-/// Makes one shard's clients refresh their metadata after the controller has replaced an unresponsive leader.
+/// Makes one shard's clients refresh their metadata after the controller has replaced a frozen leader
+/// (docs/design/replication.md).
 ///
-/// A frozen broker's kernel keeps its connections open, so its clients wait for their request timeout. The protocol
-/// has no way to push metadata, but clients refresh it when any connection closes. The shard therefore closes, once,
-/// each connection of a librdkafka client that has used an affected topic. Other clients are left alone: the Java
-/// producer and Sarama keep waiting for the frozen broker, and the refresh would stall their healthy partitions too.
+/// The connections to a frozen broker stay open, so its clients keep waiting until their requests time out. A client
+/// refreshes its metadata sooner if any of its connections closes. This shard therefore disconnects each librdkafka
+/// client that has used an affected topic, once. It does not disconnect the Java producer or Sarama, because a refresh
+/// would stall their healthy partitions too.
 ///
-/// The broker closes a producer's connection when its next Produce request arrives, and does not process that request.
-/// The retry therefore cannot create a duplicate. The failed request also makes librdkafka repeat its Metadata request
-/// until a broker responds. After an idle disconnect, librdkafka sends only one Metadata request, possibly to the
-/// frozen broker. See `docs/design/replication.md`.
+/// The shard waits briefly for a producer's next Produce request, and closes the connection without processing that
+/// request. This has two advantages:
+///
+/// - The producer's retry cannot create a duplicate.
+/// - After a failed request, librdkafka repeats its Metadata request until a broker responds. If an idle connection
+///   closed instead, librdkafka would send only one Metadata request, possibly to the frozen broker.
 package final class ClientMetadataRefresher {
     /// How long the shard waits for a Produce request before it closes the connection anyway.
     static let idleTimeout = Duration.seconds(1)

@@ -48,10 +48,11 @@ struct StalledRequestDetector {
             ])
     }
 
-    /// Returns true for the APIs that applications need and whose responses depend only on the cluster.
+    /// Returns true for the APIs that applications need and that a healthy cluster answers promptly.
     ///
-    /// The client chooses how long a Produce request, a fetch or an administrative request may wait. JoinGroup and
-    /// SyncGroup may wait for other members, so the group coordinator decides whether these requests are stalled.
+    /// The result is false for requests that can have a valid reason to wait. Produce, Fetch and administrative
+    /// requests can wait as long as the client specifies. JoinGroup and SyncGroup can wait for other group members, so
+    /// the group coordinator decides whether they are stalled.
     private static func expectsPromptResponse(_ api: ApiKey) -> Bool {
         switch api {
         case .metadata, .findCoordinator, .listOffsets, .offsetFetch, .offsetCommit, .heartbeat,

@@ -12,8 +12,11 @@ struct CommittedLog {
     /// The highest log start offset of any replica. Data below it is neither required nor compared.
     var start = Offset.zero
     var end: Offset { max(fingerprints.last?.nextOffset ?? .zero, unseenEnd) }
-    /// The end offset of the records that the invariant checker never read, because they were committed and deleted in
-    /// the same event loop iteration, or because the leader of a mirrored topic has an offset gap in their place.
+    /// The offset up to which the log counts as committed, even if the invariant checker has not seen all the records.
+    /// The checker misses records in two cases:
+    ///
+    /// - The records were committed and deleted in the same event loop iteration.
+    /// - The topic is mirrored, and the source cluster compacted the records away before the leader copied them.
     var unseenEnd = Offset.zero
     var isCompacted: Bool { records != nil }
     /// The leader epoch of the last committed batch.
@@ -50,11 +53,12 @@ struct CommittedLog {
         ends.append((epoch, end))
     }
 
-    /// Advances the committed end to the end of `range` if the leader's `log` has an offset gap there that a cluster
-    /// mirror has copied from a compacted source. Call this method before appending the batches in `range`.
+    /// Counts all offsets in `range` as committed if `range` ends in an offset gap of a mirrored log. Call this method
+    /// before appending the batches in `range`.
     ///
-    /// A follower may have received the records in that gap from an earlier leader, before the source compacted them.
-    /// The follower's log end offset, and therefore the high watermark, can then be inside the gap.
+    /// The high watermark can lie inside such a gap. For example, a follower receives some records from an earlier
+    /// leader. The source cluster then removes these records by compaction, so the new leader's `log` gets a gap in
+    /// their place. The follower's log ends inside that gap, and limits the high watermark.
     mutating func includeMirroredGap(atEndOf range: Range<Offset>, in log: OnDiskLogView) {
         let gapStart = log.fingerprints(in: range).last?.nextOffset ?? range.lowerBound
         guard gapStart < range.upperBound, log.compactedEnd > range.upperBound,
@@ -96,9 +100,9 @@ struct CommittedLog {
 
     /// Discards the committed records from `offset` on, as if they had never been written.
     ///
-    /// This method differs from `forget(from:)` only for a compacted log, in which compaction may remove a record only
-    /// if a later record has the same key. A record that `forget(from:)` has discarded still counts as such a later
-    /// record. A record that this method has discarded does not count.
+    /// This method differs from `forget(from:)` only for a compacted log. Suppose that a discarded record has the same
+    /// key as an older record. After `forget(from:)`, the checker accepts that compaction has removed the older record.
+    /// After this method, the discarded record no longer justifies that removal.
     mutating func rewind(to offset: Offset) {
         forget(from: offset)
         records = records?.withoutForgottenKeys

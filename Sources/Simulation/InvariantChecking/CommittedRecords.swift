@@ -24,16 +24,18 @@ struct CommittedRecords {
 
     /// Discards the records from `offset` on.
     ///
-    /// If an earlier record has the same key as a discarded record, the checker still allows the earlier record to be
-    /// missing from a replica. The replica's compaction may have removed it while the discarded record still existed.
+    /// This method deliberately leaves `newest` unchanged. A discarded record may already have caused a replica's
+    /// compaction to remove earlier records with the same key. The checker must not report these earlier records as
+    /// lost.
     mutating func forget(from offset: Offset) {
         records.removeSubrange(firstIndex(from: offset)...)
     }
 
-    /// A copy of this value that has no trace of the records that `forget` has discarded.
+    /// A copy of this value that behaves as if the records that `forget` has discarded had never been written.
     ///
-    /// Compaction may remove a record only if a later record has the same key. In the original value, a discarded
-    /// record still counts as such a later record. In the copy, it does not count.
+    /// For example, suppose that `forget` has discarded the newer of two records with the same key. The original value
+    /// allows a replica to lack the older record, because compaction may have removed it. The copy requires the replica
+    /// to have the older record.
     var withoutForgottenKeys: CommittedRecords {
         var result = CommittedRecords()
         result.append(records)

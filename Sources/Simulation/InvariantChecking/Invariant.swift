@@ -77,8 +77,11 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// A restarted replica durably sets aside the records that it had at startup before it truncates them.
     case truncatedRecordsAreSetAside
     /// Log recovery reports no data loss for a log that has suffered only crashes and power losses. A false report
-    /// would make the replica ineligible for leadership, and would hide a bug in log recovery from all other
-    /// invariants. A partition that is both mirrored and compacted is exempt after an unclean election.
+    /// makes the replica ineligible for leadership, so the other invariants would not notice the underlying bug in log
+    /// recovery.
+    ///
+    /// This invariant does not apply to a mirrored, compacted partition after an unclean election, because the
+    /// truncation of a follower's compacted log can cause a real loss.
     case intactLogsAreWhole
     /// A new leader has every record that was below an earlier high watermark.
     case leaderIsComplete

@@ -8,8 +8,9 @@ extension InvariantChecker {
         partitions.willLoseLogEnd(of: key, on: node)
     }
 
-    /// Returns true if a replica lost the end of its log, and then became the partition's leader while it still lacked
-    /// those records. The replication invariants allow such an election only if none of the lost records was committed.
+    /// Returns true if a replica lost the end of its log, and then became the partition's leader before it had fetched
+    /// the lost records again. The simulation accepts such an election only if all of the lost records were
+    /// uncommitted.
     package func hadLeaderWithLostEnd(in topicPartition: TopicPartition) -> Bool {
         let state = metadata.key(of: topicPartition).flatMap { partitions.partitionStates[$0] }
         return state?.hadLeaderWithLostEnd == true

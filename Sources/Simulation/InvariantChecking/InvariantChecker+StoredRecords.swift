@@ -9,9 +9,9 @@ package struct StoredRecord {
     package let value: String
 }
 
-/// The check that the last copy of a record survives an unclean election. The election may remove such a record from
-/// the partition. A broker must then still have the record in its set-aside store, where the broker keeps the records
-/// that it has removed from its logs.
+/// The check that an unclean election does not destroy all copies of a record. The election may remove records from the
+/// partition's logs. At least one broker must still have each removed record in its set-aside store, where a broker
+/// keeps the records that it has removed from its logs.
 extension InvariantChecker {
     /// Returns the replicas that the controller has assigned to a partition.
     package func replicas(of topicPartition: TopicPartition) -> [BrokerID] {

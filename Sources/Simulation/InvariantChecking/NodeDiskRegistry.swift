@@ -26,8 +26,9 @@ final class NodeDiskRegistry {
     func markFsyncIgnored(_ node: BrokerID) {
         nodesIgnoringFsync.insert(node)
         guard let disk = disks[node] else { return }
-        // The cached log views still read only the synced part of the journal. Update these views instead of discarding
-        // them, because they also hold the batches that the node keeps in memory.
+        // From now on, unsynced journal entries count as durable too. The cached log views were created with a journal
+        // view that shows only synced entries, so give them a new journal view. Do not discard the log views, because
+        // they also hold the batches that the node keeps in memory.
         for (key, log) in logs where key.node == node && key.directoryID == nil && !key.isDurable {
             log.journal = journal(on: disk, for: key)
         }
@@ -137,8 +138,8 @@ final class NodeDiskRegistry {
         }
     }
 
-    /// Returns all logs of a partition in all log directories of the node. The result includes the set-aside stores, in
-    /// which the node keeps records that it has removed from the partition's log.
+    /// Returns all logs of a partition in all log directories of the node. A node sometimes moves records out of a log
+    /// into a separate store instead of deleting them. The result also includes these stores.
     func allLogs(of node: BrokerID, _ partition: TopicPartition) -> [OnDiskLogView] {
         let parents = (disks[node]?.paths ?? []).map {
             $0.split(separator: "/", omittingEmptySubsequences: false).dropLast()

@@ -37,8 +37,9 @@ final class OnDiskJournalView {
         self.directory = directory
     }
 
-    /// Returns the journal's batches that overlap `range` and that a journal replay would write to one log. `head` is
-    /// the header of that log's manifest file, and identifies the log.
+    /// Returns the batches that a journal replay would write to one log, limited to the batches that overlap `range`.
+    ///
+    /// - Parameter head: The header of the log's manifest file, which contains the log's ID.
     func batches(ofLogWith head: ManifestHead, in range: Range<Offset>) -> [Batch] {
         refresh()
         let all = batches[LogKey(id: head.logID.uuid, generation: head.generation)] ?? []

@@ -8,8 +8,9 @@ internal import SimulatedIO
 /// cost of a check is proportional to what changed.
 final class OnDiskLogView {
     enum ContentView {
-        /// The content that the node's process would read, including the batches that the process keeps in memory.
-        /// After the process has ended, this view takes these batches from the journal instead.
+        /// The content that the node's process would read: the batches in the files, and the batches that the process
+        /// buffers in memory. After the process has ended, the view reads the buffered batches from the log directory's
+        /// write-ahead journal.
         case visible
         /// The content that is guaranteed to survive a power loss.
         case durable

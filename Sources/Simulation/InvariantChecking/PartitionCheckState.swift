@@ -53,9 +53,9 @@ final class PartitionCheckState {
     var removedAtEpoch: [BrokerID: PartitionEpoch] = [:]
     /// For each node, the end offset of the records that were committed while the node was in the ISR.
     var replicatedEnds: [BrokerID: Offset] = [:]
-    /// For each node, the largest offset that the node's high watermark has reached while the node was a follower,
-    /// inside or outside the ISR. The value advances to a new high watermark only after all records below that offset
-    /// are durable on the node's disk.
+    /// For each node, the offset below which the node has durably stored the committed records as a follower. The value
+    /// is the largest high watermark of the follower below which all records are known to be synced. Unlike
+    /// `replicatedEnds`, it also advances while the node is outside the ISR.
     var followedEnds: [BrokerID: Offset] = [:]
     /// The log directory in which each node's replica was last observed.
     var lastDirectories: [BrokerID: String] = [:]

@@ -12,8 +12,8 @@ extension PartitionInvariants {
         guard !track.isVolatile, !track.corruptReplicas.contains(node),
             !track.removedReplicas.contains(node), before.directory == after.directory
         else { return }
-        // Skip the check if the topic was deleted and undeleted since the observation `before`. After an undeletion, a
-        // replica may start with an empty log, because its broker may be unable to restore the deleted log.
+        // Skip the check if the topic was deleted and then recovered after `before` was recorded. A broker may be
+        // unable to recover the deleted log, so the replica is allowed to start again with an empty log.
         if let deleted = track.deletedAtEpoch, before.partitionEpoch <= deleted { return }
         // If the node's disk was replaced or restored, only its own high watermark shows which records it has.
         let replicated = exempted.contains(node) ? .zero : track.replicatedEnds[node] ?? .zero
@@ -22,9 +22,9 @@ extension PartitionInvariants {
             track.divergedReplicas[node] ?? Offset(.max))
         let start = max(after.logEndOffset, track.committed.start)
         guard start < intactEnd else { return }
-        // After an unclean election, a replica truncates its log at the first discarded offset (`intactEnd`). If
-        // compaction has removed the batches just below `intactEnd`, the truncated log ends before `intactEnd`. The
-        // replica has not lost any record in that case.
+        // Allow one exception. An unclean election has discarded the records from `intactEnd` on, so the replica has
+        // truncated its log at that offset. If compaction had already removed the batches just below `intactEnd`, the
+        // truncated log ends below `intactEnd`, although the replica has lost no records.
         if intactEnd == track.divergedReplicas[node], after.logEndOffset > after.logStartOffset,
             track.committed.records?.mayAllBeRemoved(in: start..<intactEnd) == true
         {

@@ -3,9 +3,11 @@ package import Model
 
 /// The invariants of the batches that a log keeps in memory (decision 0509).
 extension PartitionInvariants {
-    /// Adds the batches that the replica keeps in memory to the checker's view of the log. Then checks that two kinds
-    /// of batches would survive a power loss: the in-memory batches that the replica has acknowledged, and all batches
-    /// that the replica counts as durable.
+    /// Adds the replica's in-memory batches to the checker's view of the log. Then checks that the following batches
+    /// would survive a power loss:
+    ///
+    /// - Each in-memory batch that the replica has acknowledged.
+    /// - Each batch that the replica considers durable.
     func observeTail(_ status: LocalReplicaStatus, on node: BrokerID) {
         let path = "\(status.directory)/\(status.partition)"
         guard let visible = disks.log(of: node, in: path, .visible) else { return }

@@ -56,12 +56,14 @@ extension PartitionInvariants {
     ) {
         guard !exempted.contains(leader) else { return }
         let inSyncEnd = track.replicatedEnds[leader] ?? .zero
-        // The new leader must also have the records that it fetched while it was a follower (`followedEnds`). This does
-        // not apply if a reassignment or a topic deletion may have removed that broker's log in the meantime.
+        // Compute the offset up to which the new leader must have records. Include the records that this broker fetched
+        // earlier as a follower (`followedEnds`). Do not include them after a reassignment or a topic deletion, because
+        // either event may have removed the broker's log.
         let hasSameLog = !track.removedReplicas.contains(leader) && track.deletedAtEpoch == nil
         let replicatedEnd = max(inSyncEnd, hasSameLog ? track.followedEnds[leader] ?? .zero : .zero)
-        // Compare the records only below `inSyncEnd`. Above that offset, the replica was outside the ISR, so compaction
-        // on the leader may have removed records before the replica could fetch them.
+        // Compare the record contents only below `inSyncEnd`. The new leader fetched any later records while it was
+        // outside the ISR. Its log may lack some of these records, because the old leader may have compacted them
+        // before that fetch.
         var kept = track.committed
         kept.rewind(to: keptEnd)
         let loss =

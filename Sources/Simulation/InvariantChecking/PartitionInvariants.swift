@@ -181,9 +181,10 @@ final class PartitionInvariants {
 
     private func checkLossIsExplained(on node: BrokerID, _ track: PartitionCheckState) {
         guard !track.isVolatile, !exempted.contains(node), !disks.wasCorrupted(node) else { return }
-        // An unclean election can make a follower truncate the compacted part of a mirrored log. Compaction may have
-        // removed earlier records in favor of the truncated records, so the follower records a loss and rebuilds its
-        // log. The rebuilt log inherits the loss until the follower has caught up with its leader.
+        // In a mirrored log, a follower with an intact disk can report a loss after an unclean election. The election
+        // can make the follower truncate compacted records. These records may have been the only remaining values of
+        // their keys, so the follower reports a loss and rebuilds its log. It keeps reporting the loss until it has
+        // caught up with its leader.
         if track.hadUncleanElection, track.committed.sourceRecords() != nil { return }
         violations.report(
             .intactLogsAreWhole,
@@ -276,8 +277,9 @@ final class PartitionInvariants {
         _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
         _ track: PartitionCheckState
     ) {
-        // A leader with a damaged disk may lack committed records, because it can advance the high watermark before it
-        // has refetched its lost segments. In that case, read the records from an intact follower if possible.
+        // If the leader's disk was damaged, read the committed records from an intact in-sync follower, if there is
+        // such a follower. The leader's own log may lack these records, because the leader can advance the high
+        // watermark while some of its segments are still missing.
         let intactFollower = status.inSyncReplicas.first {
             track.exempted.contains(incarnation.node) && !track.isExempt($0)
         }
@@ -336,8 +338,8 @@ final class PartitionInvariants {
         _ track: PartitionCheckState, from: Offset
     ) {
         guard !track.isVolatile, !track.isExempt(incarnation.node) else { return }
-        // Skip a replica that has lost segments while it is in neither the ISR nor the ELR, because its log may have a
-        // gap until it is repaired. The checker compares that log when the replica joins the ISR.
+        // A replica that has lost segments can have a gap in its log until the log is repaired. Skip such a replica if
+        // it is in neither the ISR nor the ELR. Its log is checked when the replica joins the ISR.
         guard !exempted.contains(incarnation.node) || track.candidates.contains(incarnation.node),
             let log = disks.log(of: incarnation.node, track.name, .visible)
         else { return }

@@ -53,9 +53,9 @@ package final class TieredStorageInvariants {
     package private(set) var uploadCount = 0
     /// Returns true while the clock of any broker is ahead of the simulated time.
     ///
-    /// A broker waits for a grace period before it removes a deleted segment from the bucket, and takes the start of
-    /// that period from its own clock. If the clock is ahead and is later corrected, the segment stays in the bucket
-    /// for longer than usual.
+    /// A segment that is marked as deleted in that period is allowed to remain in the bucket at the end of the run. The
+    /// reason is that a broker removes the segment only after a grace period, which starts at the time that the
+    /// broker's clock showed. Once the clock is corrected, that start time can lie in the future.
     package var isClockAhead: () -> Bool = { false }
 
     package init(_ store: SimulatedObjectStore, report: @escaping (Invariant, String) -> Void) {

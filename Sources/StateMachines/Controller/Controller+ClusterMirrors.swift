@@ -11,14 +11,17 @@ extension Controller {
     /// The amount by which the failover of a cluster mirror raises the leader epochs. A client that moves over from the
     /// source cluster may have seen higher epochs there, and would ignore metadata with a lower epoch.
     static let failoverEpochMargin: Int32 = 1_000
-    /// The gap between the highest mirrored producer ID and the next ID that this cluster assigns after a failover. The
-    /// gap skips the IDs of the source cluster's producers whose records the mirror has not copied.
+    /// After a failover, this cluster starts to assign producer IDs this far above the highest producer ID in the
+    /// mirrored logs. The source cluster may have assigned higher IDs to producers whose records were never mirrored.
+    /// The margin avoids reusing these IDs.
     static let failoverProducerIDMargin: Int64 = 1_000_000_000
-    /// The mirrored producer IDs that the controller avoids reusing after a failover. If the highest mirrored producer
-    /// ID is in this range, the controller allocates only higher IDs from then on.
+    /// The range of mirrored producer IDs that the controller can skip after a failover. If the highest producer ID in
+    /// the mirrored logs is in this range, the controller allocates only higher IDs from then on, so that no ID is
+    /// reused.
     ///
-    /// A client of the source cluster can choose a producer ID above this range. The controller does not continue from
-    /// such a high ID, because it must never reach the reserved IDs that start at `ProducerID.firstSelfAssigned`.
+    /// A client of the source cluster can also choose a producer ID above this range. The controller does not skip past
+    /// such a high ID. Otherwise its allocations could reach the reserved IDs that start at
+    /// `ProducerID.firstSelfAssigned`.
     private static let skippedProducerIDs: Range<Int64> = 0..<1 << 61
     /// The highest leader epoch that a cluster mirror may request for a partition. The limit leaves enough epochs for
     /// later elections, so that the epoch cannot overflow.
@@ -124,10 +127,10 @@ extension Controller {
                 if Self.skippedProducerIDs.contains(state.maxProducerID) {
                     draft.reserveProducerIDs(upTo: state.maxProducerID)
                 } else if state.maxProducerID >= 0 {
-                    // Normally, the controller skips all producer IDs up to the highest mirrored producer ID. In this
-                    // case, the controller skips no IDs, because the mirrored ID is too close to the highest ID that
-                    // the controller may assign. A new producer may therefore get an ID that a mirrored producer has
-                    // used. For that reason, the partition leaders must reset their producer state.
+                    // The highest mirrored producer ID is so large that the controller cannot continue its own IDs
+                    // above it without approaching the reserved IDs. A new producer may therefore get an ID that a
+                    // mirrored producer has used. The following value makes the partition leaders reset their producer
+                    // state, so that they do not confuse the two producers.
                     state.firstUnassignedProducerID = ProducerID.firstSelfAssigned.rawValue
                 }
             }
@@ -200,8 +203,10 @@ extension Controller {
         for entry in entries { _ = attempt([entry]) }
     }
 
-    /// Rejects a client's change of a topic config that a cluster mirror copies from the source cluster. The mirror
-    /// would revert such a change, but compaction could meanwhile remove records that the source still has.
+    /// Throws if a client tries to change a topic config that a cluster mirror copies from the source cluster.
+    ///
+    /// Such a change can do permanent harm, even though the mirror would soon revert it. For example, a client could
+    /// enable compaction, which would remove records that the source cluster still has.
     func checkFollowedConfigs(of resource: ConfigResource, in draft: MetadataDraft)
         throws(ControllerError)
     {

@@ -4,10 +4,10 @@ public import Model
 /// The processes whose registrations were recently rejected because their broker ID is in use. The active controller
 /// keeps this state only in memory.
 ///
-/// A rejected process is either the registered broker after a restart, or a second broker that runs with the same
-/// broker ID. To find out which, the controller puts the ID of the rejected process into a heartbeat response to the
-/// registered broker. If the registered broker returns that ID in a later heartbeat, both processes were running at the
-/// same time (docs/design/replication.md).
+/// A rejected process is either the registered broker after a restart, or a second broker with the same broker ID. To
+/// tell these cases apart, the controller tests whether the registered process is still alive. It sends the UUID of the
+/// rejected process to the registered process in a heartbeat response. If a later heartbeat echoes that UUID, both
+/// processes were running at the same time (docs/design/replication.md).
 struct RejectedProcessTracker: Sendable {
     /// How long a process is tracked after its last registration attempt.
     static let retention = Duration.seconds(5)

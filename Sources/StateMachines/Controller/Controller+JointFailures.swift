@@ -3,10 +3,12 @@ internal import Model
 
 /// The handling of brokers that fail at the same time, as in a power loss (docs/design/replication.md).
 ///
-/// If the controller removed such brokers from an ISR one after the other, it would have to assume that the last broker
-/// has committed records alone. The partition would then stay offline until that particular broker returns. The
-/// controller therefore removes a single broker only if another ISR member is known to be alive. Otherwise the
-/// controller removes all members in one change, which makes every member an eligible leader replica.
+/// Suppose that the controller removed such brokers from an ISR one by one. The last broker would be the only ISR
+/// member for a while, so it might have committed records that no other replica has. The partition would have to stay
+/// offline until that broker returns.
+///
+/// To avoid this, the controller removes a single broker only if another ISR member is known to be alive. Otherwise it
+/// removes all members in one change, which makes every member an eligible leader replica.
 extension Controller {
     /// The longest time by which the controller delays fencing a broker, while it waits to learn whether the other
     /// members of the broker's ISRs have failed too.
@@ -62,12 +64,11 @@ extension Controller {
             draft.records, expired.isEmpty ? .fenced(broker) : .fencedTogether(failed))
     }
 
-    /// Rejects the registration of a restarted broker while the controller cannot tell whether other brokers have
-    /// failed at the same time. That is the case if the broker is in an ISR whose other members have all missed their
-    /// heartbeats.
+    /// Rejects the registration of a restarted broker if all other members of one of its ISRs have missed their
+    /// heartbeats. The controller must first find out whether these members failed at the same time as the broker.
     ///
-    /// The broker retries the registration. The retry succeeds after another ISR member has sent a heartbeat, or after
-    /// the controller has fenced all members together.
+    /// The broker keeps retrying the registration. A retry succeeds once one of these members has sent a heartbeat, or
+    /// once the controller has fenced the whole ISR in one metadata change.
     func checkNoJointFailure(with known: BrokerRegistration, now: Instant) throws(ControllerError) {
         guard !known.isFenced, !silentPeers(of: known.id, now: now).isEmpty else { return }
         throw ControllerError(

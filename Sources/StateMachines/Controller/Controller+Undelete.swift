@@ -212,9 +212,9 @@ extension MetadataDraft {
                 LeaderEpoch(max(previous.leaderEpoch, election.leaderCopy.lastEpoch)).next
             partition.partitionEpoch = PartitionEpoch(previous.partitionEpoch).next
             append(.partition(partition.record(for: PartitionKey(topic.restoredID, Int32(index)))))
-            // If the leader's log has open transactions, store the log end offset in the metadata, so that the restored
-            // partition aborts these transactions. A mirrored topic needs no such abort, because its transactions are
-            // ended by the source cluster's transaction markers or by a failover.
+            // Transactions that are still open in the leader's log must be aborted after the topic is restored. Store
+            // the log end offset in the metadata, so that the leader knows which transactions to abort. Skip a mirrored
+            // topic: its transactions end when the source cluster's markers arrive, or at a failover.
             guard election.leaderCopy.hasOpenTransactions, !isMirrored else { continue }
             setState(
                 DeletedTopic.Key.restoredEnd(of: Int32(index)),

@@ -46,9 +46,12 @@ public struct ControllerSettings: Sendable {
 
     /// The maximum duration of the leadership lease that a heartbeat response grants to a broker (`LeadershipLease`).
     public static let leaseMax = Duration.milliseconds(700)
-    /// The maximum age of the voters' confirmation that the active controller still leads the quorum. The controller
-    /// needs such a confirmation before it grants a leadership lease to a broker in a heartbeat response. If the
-    /// confirmation is too old when the heartbeat arrives, the controller first obtains a new confirmation.
+    /// How long a confirmation of the active controller's leadership stays valid.
+    ///
+    /// A heartbeat response gives a broker a lease, during which the broker may keep leading its partitions. Before the
+    /// controller grants a lease, the voters must have confirmed that this controller still leads the quorum. If the
+    /// last confirmation is older than this limit when the heartbeat arrives, the controller first asks the voters
+    /// again.
     public static let confirmationAgeMax = Duration.milliseconds(500)
     /// The default time that a broker has to reconnect after losing its heartbeat connection. A broker's leadership
     /// lease must expire before this period or `activationGrace` ends.

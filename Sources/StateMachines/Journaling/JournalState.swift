@@ -1,29 +1,30 @@
 public import Bytes
 public import Model
 
-/// The state machine of one log directory's journal (decision 0346). The state machine combines submitted entries into
-/// groups, assigns each group a position in the journal's ring buffer, and *releases* a group (frees its space) when no
-/// log needs the group any longer.
+/// The state machine of one log directory's journal (decision 0346). Journal entries pass through these stages:
 ///
-/// A *commit* holds the entries that one event loop submits together. A *group* holds the commits that are written with
-/// one sync. The directory's `WriteBackQueue` *retains* a group (prevents its release) until the group's batches are
-/// also synced in their segments.
+/// - An event loop submits several entries together, as one *commit*.
+/// - The journal combines commits into a *group*, writes the group to its ring buffer, and syncs the file once.
+/// - The directory's `WriteBackQueue` *retains* the group until the group's record batches are also synced in their
+///   segment files.
+/// - The journal *releases* the group, which frees the group's space in the ring buffer.
 ///
 /// At most one write, with its sync, is in flight at a time. Commits complete in the order in which they were
-/// submitted.
+/// submitted. The positions in the journal are always ordered as follows:
 ///
 ///     header.firstLive ≤ retainedPosition ≤ syncedEnd ≤ the end of the write in flight ≤ firstLive + capacity
 public struct JournalState: Sendable {
-    /// The size threshold in bytes for bypassing the journal. If a log's new batches reach this size, the log syncs its
-    /// segment directly. The journal would write these batches a second time, and for large appends that extra write
-    /// costs more than the journal saves.
+    /// If a log's new batches have at least this many bytes, the log bypasses the journal and syncs its segment
+    /// directly. Batches that go through the journal are written twice. For large appends, the second write costs more
+    /// than a separate sync of the segment.
     public static let commitBytesLimit = 64 << 10
     /// The journal file grows in steps of this many bytes, until the ring buffer has reached its full size. Each step
     /// delays the appends, because they wait for the step's sync, which must also write the file system's metadata.
     static let growthBytes = 1 << 20
-    /// The journal frees space in its ring buffer by rewriting its header. This value is the minimum interval between
-    /// two such header writes, unless at least half of the ring buffer is in use. The value is also the retry delay
-    /// after such a header write has failed on a full disk.
+    /// The minimum interval between two releases of journal space. A release rewrites the journal's header to free old
+    /// entries in the ring buffer. The minimum does not apply while the ring buffer is at least half full.
+    ///
+    /// This value is also the delay before the journal retries a release that has failed on a full disk.
     static let releaseInterval = Duration.seconds(1)
     /// A sync that takes at least this long counts as slow. A slow sync is taken as a sign that the disk has reached
     /// its limit of write operations per second (IOPS).
@@ -74,9 +75,10 @@ public struct JournalState: Sendable {
         let firstLive: Int
     }
 
-    /// The journal's header. The value equals the header on disk, except just after the journal file was extended.
-    /// `initializedBytes` then already includes the extension, whereas the header on disk includes it only after the
-    /// next write has been synced.
+    /// The journal's header, which normally equals the header on disk.
+    ///
+    /// The two differ briefly when the journal file grows. `header.initializedBytes` increases first. The header on
+    /// disk is updated with the journal's next write and sync.
     public private(set) var header: JournalHeader
     /// The maximum number of bytes that one call of `submit` accepts. The value is also the maximum size of the entries
     /// that the journal writes together with one sync (a group).
@@ -141,10 +143,11 @@ public struct JournalState: Sendable {
 
     // MARK: Events
 
-    /// Queues encoded journal entries for the next write. The caller must call `retainGroups` before this method.
+    /// Queues encoded journal entries for the next write. The caller must first call `retainGroups`, which protects new
+    /// entries from being overwritten.
     ///
-    /// Returns nil if the journal is full. The logs must then make the batches durable by syncing their own segments,
-    /// so that no producer waits for space in the journal.
+    /// Returns nil if the journal is full. In that case, the logs do not wait for free space, which would delay
+    /// producers. They make their batches durable by syncing their own segment files instead.
     public mutating func submit(_ commit: SharedBytes, now: Instant) -> [Effect]? {
         precondition(!commit.isEmpty, "a commit must have an entry")
         guard canAcceptCommit(ofSize: commit.count) else { return nil }
@@ -186,10 +189,11 @@ public struct JournalState: Sendable {
         return syncedEnd
     }
 
-    /// Allows the journal to overwrite the entries that it has kept because of `retainGroups`.
+    /// Allows the journal to overwrite old entries again. This method ends the protection against overwriting that
+    /// `retainGroups` has started.
     ///
-    /// - Parameter position: A journal position from an earlier call of `retainGroups`. The journal may overwrite only
-    ///   the entries below this position. Pass nil to release all entries.
+    /// - Parameter position: A journal position that `retainGroups` has returned. The entries from this position on
+    ///   stay protected. Pass nil to release all entries.
     public mutating func releaseGroups(below position: Int?, now: Instant) -> [Effect] {
         retainedPosition = position
         return advance(now)

@@ -1,8 +1,8 @@
 internal import Bytes
 public import Model
 
-/// The state of a log that is needed to replay the write-ahead journal into that log. The state comes from the log's
-/// manifest file, and determines which journal entries are written to the log.
+/// The information from a log's manifest file that is needed to replay the write-ahead journal. The replay uses this
+/// information to decide which journal entries it writes to the log.
 public struct ReplayTarget: Hashable, Sendable {
     /// The action that journal replay takes for one journal entry.
     public enum Action: Hashable, Sendable {
@@ -13,8 +13,9 @@ public struct ReplayTarget: Hashable, Sendable {
         /// already synced. Replay writes the remaining bytes even if the segment file seems to contain them, because
         /// after a failed sync these bytes may exist only in the page cache.
         case write(syncedBytes: Int)
-        /// Do not write the journal entry to the log. The entry was written after a truncation that the log's manifest
-        /// file does not record. This mismatch shows that someone has replaced the log's files with an older copy.
+        /// Do not write the journal entry to the log, because someone has replaced the log's files with an older copy.
+        /// Replay detects this case by comparing truncation counts: the journal entry records more truncations of the
+        /// log than the log's manifest file does.
         case setAside
     }
 
@@ -32,11 +33,12 @@ public struct ReplayTarget: Hashable, Sendable {
         self.syncedPosition = syncedPosition
     }
 
-    /// Returns the action that journal replay takes for a journal entry of this log.
+    /// Returns what journal replay must do with one journal entry of this log. The result does not depend on other
+    /// entries.
     ///
-    /// The action does not depend on other entries. If the entry and the log have the same `generation`, the log has
-    /// only grown since the entry was written. The entry's byte position in its segment then shows whether the log has
-    /// already synced the entry's bytes.
+    /// `generation` counts the log's truncations. If the entry has the log's current generation, no truncation has
+    /// happened since the entry was written, so the entry's byte position is still valid. Replay then writes only the
+    /// bytes that lie beyond the log's synced position.
     public func action(for entry: JournalEntry) -> Action {
         if entry.source.generation < generation { return .ignore }
         if entry.source.generation > generation { return .setAside }

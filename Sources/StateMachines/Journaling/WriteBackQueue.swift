@@ -64,8 +64,9 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// `Load.pressure` is at most `lowPressure`, and a shorter pause at a higher pressure.
     static var pauseMax: Duration { .milliseconds(80) }
     static var lowPressure: Double { 0.5 }
-    /// The queue stops pausing between flushes when `Load.pressure` reaches this value. The pressure is the fill level
-    /// of the journal or of the memory for unwritten batches, whichever is fuller.
+    /// The value of `Load.pressure` at or above which the queue runs its flushes back to back, without pauses.
+    /// `Load.pressure` is the fill level of the fuller of two buffers: the journal, and the memory for unwritten
+    /// batches.
     static var highPressure: Double { 0.875 }
     static var batchSizes: (paced: Int, unpaced: Int, scarce: Int) { (4, 16, 500) }
 
@@ -76,16 +77,17 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     }
 
     private var stages: [ID: Stage] = [:]
-    /// The queues of flushes that wait to start. There is one queue for each `Reason`, with the oldest flush first. A
-    /// queue can still contain flushes that have already started or completed, so readers of the queue skip these
-    /// flushes.
+    /// The queues of waiting flushes. There is one queue for each `Reason`, with the oldest flush first.
+    ///
+    /// An entry is not always removed when its flush starts. Code that reads a queue must skip the entries of flushes
+    /// that are no longer waiting.
     private var lines = [ArraySlice<(id: ID, since: Instant)>](
         repeating: [], count: Reason.allCases.count)
-    /// The journal position that each queued flush needs, in ascending order. The journal must keep its entries from
-    /// that position on until the flush has succeeded.
+    /// For each queued flush, the position from which the journal must keep its entries until the flush has succeeded.
+    /// The list is sorted by position.
     ///
-    /// The first element always belongs to an unfinished flush. Later elements can belong to flushes that have already
-    /// completed.
+    /// The element of a completed flush can remain in the list for a while. The first element, however, always belongs
+    /// to an unfinished flush.
     private var positions: ArraySlice<(id: ID, position: Int)> = []
     private var batchRemainder = 0
     private var lastBatchEnd: Instant?
@@ -174,8 +176,10 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
         return .nanoseconds(Int64(Double(pauseMax.inNanoseconds) * fraction))
     }
 
-    /// Finds the waiting flush that is due first. There is one queue of flushes for each `Reason`. Returns the reason
-    /// whose queue contains that flush, and the time at which the flush is due.
+    /// Finds the next flush that is due. Flushes wait in separate queues, depending on why they were requested
+    /// (`Reason`).
+    ///
+    /// - Returns: The `Reason` of the next flush and the time at which it is due, or nil if no flush is waiting.
     private mutating func nextDue(under load: Load) -> (reason: Reason, due: Instant)? {
         var next: (reason: Reason, due: Instant)?
         func consider(_ reason: Reason, due: Instant) {

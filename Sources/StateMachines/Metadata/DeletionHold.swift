@@ -8,18 +8,21 @@ public import Model
 /// as the possibly outdated metadata. No node can therefore act on that metadata without knowing that deletions are
 /// suspended.
 public struct DeletionHold: Hashable, Sendable {
-    /// The name of the config that lists the IDs of the brokers that must not delete records until a quorum recovery is
-    /// confirmed. The entry `*` stands for all nodes.
+    /// The name of the config that lists the IDs of the brokers that must not delete records. The entry `*` stands for
+    /// all nodes. The restriction begins when an operator recovers the metadata quorum, and lasts until the operator
+    /// runs `martlet metadata-quorum confirm-recovery`.
     public static let configName = "quorum.recovery.unconfirmed.brokers"
     /// The name of the config that stores the metadata offset of the latest quorum recovery. The config stays set after
     /// an operator has confirmed the recovery.
     public static let recoveryOffsetConfigName = "quorum.recovery.offset"
 
-    /// True if deletions are suspended on all nodes, including the controllers and any brokers that are missing from
-    /// the recovered metadata. The value becomes false the first time that an operator confirms the quorum recovery.
+    /// True if no node is allowed to delete records, even a node that is not listed in `brokers`. This includes the
+    /// controllers, and any brokers that are missing from the recovered metadata. The value is true from the quorum
+    /// recovery until an operator first runs `martlet metadata-quorum confirm-recovery`.
     public let coversAllNodes: Bool
-    /// The brokers that must not delete records after a recovery of the metadata quorum. A broker leaves this set when
-    /// an operator confirms the recovery while that broker is running.
+    /// The brokers that must not delete records, because their metadata may be outdated after a recovery of the
+    /// metadata quorum. The command `martlet metadata-quorum confirm-recovery` removes the running brokers from this
+    /// set. A broker that is down at that time stays in the set.
     public let brokers: Set<BrokerID>
 
     public init(coversAllNodes: Bool, brokers: Set<BrokerID>) {
@@ -27,8 +30,8 @@ public struct DeletionHold: Hashable, Sendable {
         self.brokers = brokers
     }
 
-    /// Parses the value of the config `configName`, which is a list of broker IDs. The entry `*` suspends deletions on
-    /// all nodes. A malformed entry has the same effect as `*`.
+    /// Parses the value of the config `quorum.recovery.unconfirmed.brokers`, which lists the IDs of the brokers that
+    /// must not delete records. The entry `*` stands for all nodes. A malformed entry is treated as `*`.
     public init(configValue: String?) {
         let entries = (configValue ?? "").split { $0 == "," || $0 == " " }
         let ids = entries.compactMap { Int32($0) }.map { BrokerID($0) }
@@ -45,13 +48,15 @@ public struct DeletionHold: Hashable, Sendable {
     /// metadata quorum. The node then keeps its records even if the metadata requires their deletion.
     public func covers(_ node: BrokerID) -> Bool { coversAllNodes || brokers.contains(node) }
 
-    /// Returns the `DeletionHold` that remains after an operator has confirmed the recovery of the metadata quorum. The
-    /// result lists the brokers that still must not delete records.
+    /// Returns the brokers that still must not delete records after an operator has confirmed a recovery of the
+    /// metadata quorum.
     ///
-    /// - Parameter examined: The brokers that the confirmation command has checked for set-aside records. Set-aside
-    ///   records have been removed from a log, but are still kept on disk.
-    /// - Parameter registered: All registered brokers. Deletions stay suspended on a broker that was not examined,
-    ///   because that broker may have records that the operator has not seen.
+    /// The confirmation command checks the brokers for records that were removed from a log but are still on disk. Each
+    /// checked broker is allowed to delete records again. The other brokers stay blocked, because they might have
+    /// records that the operator has not seen.
+    ///
+    /// - Parameter examined: The brokers that the command has checked.
+    /// - Parameter registered: All registered brokers.
     public func confirmed(for examined: Set<BrokerID>, among registered: [BrokerID]) -> DeletionHold
     {
         DeletionHold(

@@ -113,12 +113,14 @@ extension ProducerStateEntry {
 }
 
 extension ProducerStateTable {
-    /// Copies from the table `source` the state of the producers whose batches all lie below `logStart`. Returns true
-    /// if this table has changed. This method is needed for a log that has received only the batches from `logStart`
-    /// on, because the state of these producers cannot be rebuilt from such a log.
+    /// Copies the state of each producer whose last batch lies below `logStart` from `source` into this table. Returns
+    /// true if this table has changed.
     ///
-    /// The open transactions of these producers are not copied, because the log has no record of such a transaction,
-    /// and may lack the transaction's commit or abort marker too.
+    /// Use this method for a log that has received only the batches from `logStart` on. Such a log has no batches of
+    /// these producers, so their state cannot be rebuilt from the log.
+    ///
+    /// The open transactions of these producers are not copied. The log has none of their records, and may also lack
+    /// the commit or abort markers that would end them.
     @discardableResult
     public mutating func inheritProducers(of source: ProducerStateTable, below logStart: Offset)
         -> Bool

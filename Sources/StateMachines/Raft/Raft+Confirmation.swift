@@ -35,13 +35,15 @@ extension Raft {
         return otherVoters.map(\.key).filter { !isCurrent(leader.confirmations[$0]) }
     }
 
-    /// Restarts a follower's fetch timeout after the follower has accepted BeginQuorumEpoch, so that the follower
-    /// starts no election during that timeout. The active controller relies on this delay when it grants leases to
-    /// brokers. A lease lets a broker act as a partition leader for a limited time.
+    /// Restarts this follower's fetch timeout after the follower has accepted BeginQuorumEpoch. The follower starts no
+    /// election until the timeout expires.
     ///
-    /// The method does nothing if the follower has lost its connection to the quorum leader. Such a follower uses a
-    /// shorter timeout, so it can win an election while the leases are still valid. It then waits until the leases have
-    /// expired (docs/design/replication.md).
+    /// The active controller grants leases, which let brokers act as partition leaders for a limited time. The
+    /// controller relies on the restarted timeout to prevent an election during that time.
+    ///
+    /// A follower that has lost its connection to the quorum leader keeps its shorter timeout, so it can be elected
+    /// before the leases expire. In that case, it waits after the election until the leases have expired
+    /// (docs/design/replication.md).
     mutating func postponeElection(now: Instant) {
         guard case .follower(let state) = role, !state.suspectsLeaderFailure,
             !state.isLeaderRejected

@@ -3,32 +3,36 @@ public import Model
 /// The state machine of one metadata quorum replica. It implements Kafka's pull-based Raft (KIP-595, 630, 853, 996) and
 /// corresponds to `KafkaRaftClient`.
 ///
-/// Every event method takes the current time and a list to which it appends effects. The state machine uses no clock,
-/// disk or socket, and its randomness is seeded, so the same events always produce the same effects.
+/// Each method that handles an event takes the current time, and appends *effects* (actions for the caller to perform)
+/// to a list. The state machine uses no clock, disk or socket, and its randomness is seeded, so the same events always
+/// produce the same effects.
 ///
 /// Terminology: the *term* is the leader epoch of `__cluster_metadata-0`. A *voter* votes and counts towards commits,
-/// while an *observer* only fetches. A log's *position* is its last epoch and end offset, which elections compare.
+/// while an *observer* only fetches. A log's *position* consists of its last epoch and its end offset. In an election,
+/// the positions determine which log is more up to date.
 ///
 /// Invariants, asserted where they could break:
 /// - The term, vote and known leader are durable before any message that depends on them is sent (`.persist` comes
 ///   first among the effects of an event).
 /// - A replica votes at most once per term, and the term never decreases.
 /// - A voter sends a Fetch only when its log is durable up to the fetch offset.
-/// - The leader counts itself only up to its durable end and commits only past the start of its own term. The high
-///   watermark never decreases.
+/// - When the leader computes the high watermark, it counts only the durable part of its own log. It advances the high
+///   watermark only once a majority has a record of the current term. The high watermark never decreases.
 /// - The log is never truncated below the high watermark.
 /// - Observers never become candidate or leader. A voter that lost log data neither campaigns nor votes until it has
 ///   caught up.
-/// - A voter that started with an empty log supports only a candidate whose log is as up to date as the logs of all
-///   other voters, until it has caught up.
+/// - A voter that started with an empty log has an extra restriction until it has caught up: it votes only for a
+///   candidate whose log is as up to date as the logs of all other voters.
 ///
 /// Differences from Kafka, all compatible with the protocol:
-/// - A replica that the latest voter set removes may still campaign until that set is committed.
+/// - A replica that is being removed from the voter set is allowed to campaign until the removal is committed.
 /// - A follower shortens its fetch timeout to at most `connectionGrace` when it loses its connection to the leader, or
 ///   when the leader responds that it no longer leads.
 /// - A follower that has received EndQuorumEpoch grants pre-votes.
-/// - A prospective replica that receives BeginQuorumEpoch from its previous leader follows that leader again.
-/// - The leader repeats BeginQuorumEpoch to confirm its leadership, which restarts a follower's fetch timeout.
+/// - A replica in the pre-vote phase follows its previous leader again if it receives BeginQuorumEpoch from that
+///   leader.
+/// - The leader repeats BeginQuorumEpoch to confirm its leadership. Each such request restarts the follower's fetch
+///   timeout.
 public struct Raft: Sendable {
     public let configuration: Configuration
     /// The offsets, epochs, snapshots and voter records of the log on disk.

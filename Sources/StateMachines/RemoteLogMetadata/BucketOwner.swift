@@ -44,9 +44,11 @@ public struct BucketOwner: Hashable, Sendable {
     /// The maximum size in bytes of the object that stores the bucket's owner.
     public static let sizeMax = 256 << 10
     private static let renewalInterval = Duration.minutes(5)
-    /// The minimum number of recent ownership tokens that the cluster metadata keeps. A broker may change the bucket
-    /// only if the metadata contains the token that is stored in the bucket. A delayed write can put an older token
-    /// back into the bucket, so the older tokens must stay valid for a while.
+    /// The minimum number of recent ownership tokens that the cluster metadata keeps.
+    ///
+    /// A cluster regularly writes a new random token to both its metadata and the bucket. A broker is allowed to change
+    /// the bucket only if the bucket's token is also in the metadata. A delayed write can replace the bucket's token
+    /// with an older token. Keeping the older tokens ensures that the brokers do not lose access in that case.
     private static let tokensMin = 16
 
     public let clusterID: String
@@ -62,11 +64,12 @@ public struct BucketOwner: Hashable, Sendable {
     public var metadataOffset = Offset.none
     /// The time at which the ownership token was issued.
     public var renewalTime = Timestamp(0)
-    /// The random ID of a pending request to take over the key prefix (`OwnershipClaim`), or nil. A running broker of
-    /// the owning cluster rejects the request by removing the ID.
+    /// The random ID of a pending request to become the bucket's new owner (`OwnershipClaim`), or nil if no request is
+    /// pending. If a broker of the current owner is still running, that broker rejects the request by removing the ID.
     public var claim: String?
-    /// The incarnation IDs of the registered brokers of the cluster that owns the key prefix. If a broker process has
-    /// one of these IDs, the process belongs to that cluster and was not started from a copy of a broker's disks.
+    /// The incarnation IDs of the registered brokers in the owning cluster. A broker process that has one of these IDs
+    /// is known to belong to that cluster. A process that was started from a copy of a broker's disks has a different
+    /// ID.
     private var incarnations: [String] = []
     /// For each broker of the owning cluster, the machine and the directory in which the broker last ran
     /// (`BrokerIdentity.location`). A process at one of these locations is known to run on the broker's original disks,
@@ -107,12 +110,12 @@ public struct BucketOwner: Hashable, Sendable {
         return lines.joined(separator: "\n") + "\n"
     }
 
-    /// Returns the reason why a broker is not part of the cluster that owns the key prefix in the bucket, or nil if the
-    /// broker is part of that cluster.
+    /// Checks whether a broker belongs to the cluster that this record names as the owner of the bucket. Returns nil if
+    /// it does, and otherwise the reason why it does not.
     ///
-    /// - Parameter address: The broker's inter-broker address, or nil to omit the comparison of addresses.
-    /// - Parameter tokens: The ownership tokens that the broker's cluster has issued, according to the broker's
-    ///   metadata. The owning cluster's tokens include the token that is stored in the bucket.
+    /// - Parameter address: The broker's inter-broker address, or nil to skip the check of the address.
+    /// - Parameter tokens: The ownership tokens in the broker's cluster metadata. If this record has a token, the check
+    ///   fails unless `tokens` contains it.
     public func denial(clusterID: String, address: String?, tokens: [String]) -> Denial? {
         guard clusterID == self.clusterID else { return .otherCluster }
         if let address, !addresses.isEmpty, !addresses.contains(address) { return .otherAddresses }
@@ -120,12 +123,13 @@ public struct BucketOwner: Hashable, Sendable {
         return nil
     }
 
-    /// Returns true if the cluster that owns the bucket should issue a new ownership token. A renewal fences any second
-    /// cluster that was started from an earlier copy of the owner's metadata. The second cluster lacks the new token,
-    /// and can therefore no longer change the bucket.
+    /// Returns true if the cluster that owns the bucket should issue a new ownership token.
     ///
-    /// - Parameter changeOffset: The metadata offset of the latest change that the second cluster must not undo, such
-    ///   as a change of a topic's configs. A token that was issued before this offset is renewed.
+    /// A new token protects the bucket from a clone, which is a cluster that was started from an old copy of the
+    /// owner's metadata. The clone does not have the new token, so it can no longer change the bucket.
+    ///
+    /// - Parameter changeOffset: The metadata offset of the latest change that a clone must not undo, such as a change
+    ///   of a topic's configs. The result is true if the current token is older than that change.
     public func needsRenewal(changeOffset: Offset, now: Timestamp) -> Bool {
         let age = now - renewalTime
         // Also renew the ownership token if the time of its last renewal lies far in the future. Otherwise, a timestamp
@@ -134,21 +138,21 @@ public struct BucketOwner: Hashable, Sendable {
             || age <= .zero - Self.renewalInterval
     }
 
-    /// Returns true if the broker is *confirmed*: it is known to belong to the cluster that owns the remote segments,
-    /// and not to a clone that runs on copies of that cluster's disks. Only a confirmed broker deletes remote segments.
+    /// Returns true if the broker is *confirmed*, that is, known to belong to the cluster that owns the bucket. Only a
+    /// confirmed broker deletes remote segments. This rule protects the segments from a clone that runs on copies of
+    /// the owning cluster's disks.
     ///
-    /// An object in the bucket lists the owning cluster's brokers. A broker is confirmed if that list has the broker's
-    /// incarnation ID, or its machine and directory.
+    /// A broker is confirmed if the bucket lists the broker's incarnation ID, or its machine and directory.
     ///
-    /// The list is empty after another cluster has taken over the ownership. Every broker that has the new owner's
-    /// token is then confirmed.
+    /// Right after a cluster has taken over the bucket, the bucket lists no brokers. In that case, this method returns
+    /// true for every broker, and relies on the caller's check of the ownership token (`token`).
     public func confirms(_ broker: BrokerIdentity) -> Bool {
         locations.isEmpty || lists(broker)
     }
 
-    /// Returns true if this ownership information contains the broker's location (machine and directory) or its
-    /// incarnation ID. Such a broker counts as part of the cluster that owns the bucket, even if its network address is
-    /// missing from `addresses`.
+    /// Returns true if the broker is listed as a member of the cluster that owns the bucket. A broker can be listed by
+    /// its incarnation ID, or by the machine and directory in which it runs. The broker's network address does not have
+    /// to be in `addresses`.
     public func lists(_ broker: BrokerIdentity) -> Bool {
         locations.values.contains(broker.location) || incarnations.contains(broker.incarnation)
     }
@@ -161,12 +165,13 @@ public struct BucketOwner: Hashable, Sendable {
         return next
     }
 
-    /// Updates the bucket's ownership information with the owning cluster's current brokers. If another cluster has
-    /// asked to take over the key prefix in the bucket, this method rejects that request.
+    /// Stores the current brokers of the cluster that owns the bucket. This method also removes any pending request of
+    /// another cluster to become the owner (`claim`), which rejects that request.
     ///
     /// - Parameters:
     ///   - registered: The incarnation ID of each registered broker. These IDs replace the stored IDs.
-    ///   - broker: The broker that makes the update. It must be known to belong to the owning cluster.
+    ///   - broker: The broker that makes the update. The caller must have verified that it belongs to the owning
+    ///     cluster.
     ///   - location: The machine and directory in which `broker` runs.
     public mutating func confirm(
         _ registered: [BrokerID: String], by broker: BrokerID, at location: String

@@ -3,12 +3,12 @@ public import Model
 /// The progress of a broker's attempt to take over a key prefix in the tiered storage bucket
 /// (docs/design/tiered-storage.md).
 ///
-/// A cluster cannot prove that it owns the prefix after all of its machines have rebooted or moved. It could just as
-/// well be a second cluster that runs on copies of the owner's disks.
+/// A takeover is needed after all machines of a cluster have rebooted or moved. From then on, the cluster cannot tell
+/// whether it is the original owner of the prefix, or a clone that runs on copies of the owner's disks.
 ///
-/// Such a cluster therefore writes a takeover request, called the *claim*, to the object that names the bucket's owner.
-/// The claim is a random ID. If another cluster owns the prefix and is running, that cluster removes the claim within
-/// one interval of its tiered storage task. If the claim remains, no other cluster is using the prefix.
+/// To find out, a broker writes a takeover request to the object that names the owner. The request is a random ID, and
+/// is called a *claim*. If the owner is another cluster that is still running, the next run of its periodic tiered
+/// storage task removes the claim. If the claim stays in place, no other cluster is using the prefix.
 public struct OwnershipClaim: Sendable {
     public enum Step: Hashable, Sendable {
         /// Request to take over the key prefix in the bucket. The broker stores the new request in the bucket, in the
@@ -24,20 +24,22 @@ public struct OwnershipClaim: Sendable {
     /// proceeds. The wait gives the bucket's current owner time to reject the request. The wait is measured in reads so
     /// that an outage of the object store, during which the owner cannot reject the request, does not count.
     private static let readsMin = 10
-    /// The minimum time that a broker waits before it takes over another cluster's key prefix in the bucket. During
-    /// this time, the owning cluster can reject the takeover request. The wait ends only when this time has elapsed and
-    /// the broker has also read the request `readsMin` times.
+    /// The minimum time for which a takeover request must stay in the bucket before the broker takes over the key
+    /// prefix. The delay gives the current owner time to reject the request. In addition, `readsMin` of the broker's
+    /// periodic reads must have found the request in the bucket.
     private static let ageMin = Duration.seconds(15)
 
     private var pending: (id: String, since: Instant, reads: Int)?
 
     public init() {}
 
-    /// Returns the next step of this broker's attempt to take over the key prefix in the bucket. Call this method after
-    /// each periodic read of the object that names the bucket's owner.
+    /// Returns what this broker must do next to make its cluster the owner of a key prefix in the object store bucket.
     ///
-    /// - Parameter id: The ID of the takeover request that is stored in that object, or nil if the object contains no
-    ///   request. Any broker may have written the request.
+    /// An owner object in the bucket names the current owner, and can also contain a request to take over the prefix.
+    /// The broker reads this object periodically. Call this method after each read.
+    ///
+    /// - Parameter id: The ID of the takeover request in the owner object, or nil if there is no request. Any broker
+    ///   may have written the request.
     public mutating func ownerObjectRead(claim id: String?, at now: Instant) -> Step {
         guard let id else {
             pending = nil

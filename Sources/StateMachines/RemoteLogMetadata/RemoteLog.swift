@@ -45,18 +45,15 @@ public struct RemoteLog: Sendable {
         return nil
     }
 
-    /// Finds a remote segment that contains `offset`, and returns the segment's readable offset range from `offset` on.
-    /// If several segments contain `offset`, this method chooses the range with the highest end offset. Returns nil if
-    /// there is no usable segment.
+    /// Returns the remote segment to read at `offset`, with the offset range to read from that segment. Returns nil if
+    /// no segment is usable. If several segments are usable, this method chooses the range with the highest end offset.
     ///
-    /// Two kinds of segments are used only as a last resort:
+    /// Damaged segments and withdrawn segments are only a last resort. A segment is *withdrawn* if it awaits deletion
+    /// because tiered storage was disabled. Its records can be outdated, because compaction may have run since the
+    /// upload.
     ///
-    /// - Damaged segments.
-    /// - Segments that are to be deleted because tiered storage was disabled. A newer upload of the same offsets is
-    ///   preferred, because compaction may have changed the records in the meantime.
-    ///
-    /// If the local log also contains `offset`, this method never uses a damaged segment. It then uses a segment of the
-    /// second kind only if `countsAsUploaded` returns true for that segment.
+    /// If the local log also contains `offset`, stricter rules apply: a damaged segment is never used, and a withdrawn
+    /// segment is used only if `countsAsUploaded` returns true for it.
     public func part(at offset: Offset) -> Part? {
         preferredPart(at: offset)
             ?? longestPart(at: offset) {

@@ -31,9 +31,11 @@ public struct RemoteLogEvent: Sendable {
         /// segment, so Apache Kafka ignores the event.
         public static let none = updated(id: .zero, state: .deleteFinished, customMetadata: nil)
 
-        /// The event that a leader writes when tiered storage is disabled for its partition. The event announces that
-        /// the leader may delete all remote segments of the partition (docs/design/tiered-storage.md). Apache Kafka
-        /// ignores the event, because no real segment has its segment ID.
+        /// The event that a leader writes when tiered storage is disabled for its partition. It announces that the
+        /// leader may be about to delete all remote segments of the partition (docs/design/tiered-storage.md).
+        ///
+        /// The event is encoded as an update of a segment that does not exist (`withdrawalID`), so Apache Kafka ignores
+        /// it.
         public static let withdrawal = updated(
             id: withdrawalID, state: .deleteFinished, customMetadata: nil)
         static let withdrawalID = UUID(high: .max, low: .max)

@@ -68,8 +68,8 @@ public struct RemoteSegmentList: Sendable {
     /// Returns true if a leader has found that `segment` and the leader's log have different records at the same
     /// offsets.
     ///
-    /// This matters when a lagging replica discards its local log and starts a new log at the end offset of a remote
-    /// segment. The replica never uses a segment with different records for that purpose.
+    /// A lagging replica can discard its local log and continue from the end of a remote segment. When the replica
+    /// chooses that segment, it skips the segments for which this method returns true.
     public func hasOtherRecords(_ segment: RemoteSegmentMetadata) -> Bool {
         conditions[segment.id] == .otherRecords
     }
@@ -104,13 +104,13 @@ public struct RemoteSegmentList: Sendable {
     /// Returns true if the records of `segment` count as safely stored in remote storage. The result is false for a
     /// damaged segment.
     ///
-    /// The result is normally also false for a *withdrawn* segment. A segment is withdrawn when tiered storage is
-    /// disabled and the leader announces that it will delete the segment.
+    /// When tiered storage is disabled, the leader *withdraws* the remote segments: it announces that it will delete
+    /// them. If tiered storage is later enabled again, the leader uploads its local records again. A withdrawn segment
+    /// counts as uploaded only if both of these conditions hold:
     ///
-    /// There is one exception. If tiered storage is enabled again, the leader uploads all its local records again. A
-    /// withdrawn segment that starts before these new uploads has the only copy of its first records, because the
-    /// leader has already deleted them locally. Such a segment counts as uploaded once the new uploads have reached its
-    /// end.
+    /// - The segment starts before the new uploads. It then has the only copy of its first records, because the leader
+    ///   has already deleted these records locally.
+    /// - The new uploads have reached the end of the segment.
     func countsAsUploaded(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !isDamaged(segment) else { return false }
         guard isWithdrawn(segment) else { return true }
@@ -182,9 +182,11 @@ public struct RemoteSegmentList: Sendable {
         return true
     }
 
-    /// Returns true if `segment` is damaged and another remote segment also contains the last offset of `segment`. A
-    /// leader may delete such a damaged segment because the other segment replaces it. In that case, the deletion does
-    /// not mean that the records have expired.
+    /// Returns true if `segment` is damaged and has a replacement. A replacement is another remote segment that
+    /// contains the last offset of `segment`.
+    ///
+    /// The deletion of a segment normally means that its records have expired. This is not so for a segment with a
+    /// replacement, which the leader can delete merely because it is damaged.
     private func hasReplacement(_ segment: RemoteSegmentMetadata) -> Bool {
         isDamaged(segment) && finishedSegments(containing: segment.endOffset).count > 1
     }

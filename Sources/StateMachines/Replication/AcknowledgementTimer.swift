@@ -16,9 +16,9 @@ public struct ReplicaLatency: Equatable, Sendable {
 /// A leader's round is one sync. A follower's round is one fetch response, one sync and the next fetch request. The
 /// length of a round therefore depends on the disk and the network link, but not on the follower's backlog.
 struct AcknowledgementTimer: Equatable, Sendable {
-    /// If a replica has left records unacknowledged for this long, the timer reports the time that has elapsed so far
-    /// as the replica's latency, without waiting for the acknowledgement. This value exceeds the longest backoff of a
-    /// replica fetcher.
+    /// The time after which a missing acknowledgement counts as a latency measurement. If a replica has not
+    /// acknowledged records for this long, the time that has elapsed so far is reported as its latency. The constant is
+    /// longer than the longest backoff of a replica fetcher, so that a backoff alone does not trigger such a report.
     static let unfinishedRoundMin = Duration.seconds(2)
 
     private var roundStart: Instant?

@@ -45,15 +45,15 @@ public struct FollowerReplica: Sendable {
         logEnd = end
     }
 
-    /// Tracks the progress of the follower's initial copy of the leader's log. Call this method when fetched batches
-    /// arrive.
+    /// Tracks whether the follower is copying the leader's log from scratch without a long pause. During a long pause,
+    /// the leader may remove tombstones or transaction markers that the follower has not fetched yet. Call this method
+    /// when fetched batches arrive.
     ///
-    /// After a long pause in the copy, the follower may have missed tombstones or transaction markers.
-    ///
-    /// - Parameter deleteRetention: The topic's `delete.retention.ms`.
-    /// - Returns: True if the follower started with an empty log and has fetched without a long pause since then. If
-    ///   the result is false and compaction has removed records from the fetched batches, the follower must rebuild its
-    ///   log (`LogRebuild`, decision 0350).
+    /// - Parameter deleteRetention: The topic's `delete.retention.ms`, which determines how long a pause can safely
+    ///   last.
+    /// - Returns: True if the follower started with an empty log and has had no long pause. If the result is false and
+    ///   compaction has removed records from the fetched batches, the follower must rebuild its log (`LogRebuild`,
+    ///   decision 0350).
     public mutating func continueCopy(isLogEmpty: Bool, deleteRetention: Duration, now: Instant)
         -> Bool
     {
@@ -67,12 +67,16 @@ public struct FollowerReplica: Sendable {
         return copy != nil
     }
 
-    /// Marks the follower's initial copy of the leader's log as complete if two conditions hold. The follower must have
-    /// reached the leader's high watermark, and it must have a record of the current leader epoch. The leader checks
-    /// the same conditions at the next fetch.
+    /// Marks the follower's initial copy of the leader's log as complete if both of these conditions hold:
     ///
-    /// The second condition is needed after a restart of the leader. The leader's high watermark can then be lower than
-    /// the offset up to which the leader has already compacted its log.
+    /// - The follower has reached the leader's high watermark.
+    /// - The follower has a record of the current leader epoch.
+    ///
+    /// The first condition alone is not enough. After a leader restarts, its high watermark can be lower than the
+    /// offset up to which it has already compacted its log. A record of the current epoch proves that the follower has
+    /// copied the log beyond the point of the restart.
+    ///
+    /// The leader checks the same conditions at the next fetch.
     public mutating func endCopyIfComplete(leaderHighWatermark: Offset, lastEpoch: LeaderEpoch?) {
         if logEnd >= leaderHighWatermark, lastEpoch == leaderEpoch { copy = nil }
     }

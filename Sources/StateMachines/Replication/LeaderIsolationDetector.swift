@@ -1,11 +1,14 @@
 public import Model
 
-/// A state machine that detects when a partition leader is isolated from the rest of the cluster.
+/// A state machine that detects when a partition leader is isolated from the rest of the cluster. An isolated leader
+/// receives no metadata, so it cannot learn that the controller has elected another leader.
 ///
-/// An isolated leader receives no metadata, so it cannot learn that the controller has replaced it. An expired
-/// leadership lease alone does not show that the leader was replaced, because the controller quorum may be slow or down
-/// while replication works. The detector therefore also watches the followers. If a follower has sent no Fetch request
-/// for `timeout` while this broker had no lease, the detector reports that follower as a sign of isolation.
+/// The detector requires two signs:
+/// - The broker's lease has expired. The lease is the period after a successful heartbeat in which the broker can
+///   assume that it is still the leader. This sign alone is not enough, because the controllers may be slow or down
+///   while replication still works.
+/// - Since the lease expired, a follower has sent no Fetch request for `timeout`. The detector reports each such
+///   follower.
 ///
 /// A follower with a slow disk also fetches late, which can cause a false alarm. After each false alarm the timeout
 /// doubles, so that a slow cluster still makes progress. See `docs/design/replication.md`.

@@ -162,8 +162,9 @@ public struct LeaderReplica: Sendable {
         }
     }
 
-    /// Records that `follower` has read from `offset` while rebuilding its log. The follower needs this leader's
-    /// records below `end`, so compaction must retain tombstones until the follower has reached `end`.
+    /// Records the progress of a follower that rebuilds its log by copying this leader's records below `end`. `offset`
+    /// is the start of the follower's latest read. Until the follower reaches `end`, compaction on the leader must
+    /// retain tombstones, so that the rebuilt log misses no deletion of a key.
     public mutating func replacementRead(
         by follower: BrokerID, from offset: Offset, upTo end: Offset, now: Instant
     ) {
@@ -211,14 +212,16 @@ public struct LeaderReplica: Sendable {
         return change
     }
 
-    /// Returns true if a follower whose disk is full may join the ISR.
+    /// Returns true if a follower whose disk is full is allowed to join the ISR.
     ///
-    /// The follower must normally have reached the leader's log end offset. A follower that is behind may join only if
-    /// the ISR is below `min.insync.replicas` and the high watermark is still below the start of this leader epoch. In
-    /// that situation, the leader cannot advance the high watermark until another replica joins the ISR.
+    /// - If the ISR has at least `min.insync.replicas` members, the follower must have reached the leader's log end
+    ///   offset, and the partition must not be receiving writes. The follower cannot store new records, so a write
+    ///   would make it drop out of the ISR again.
+    /// - If the ISR is smaller, reaching the log end offset is enough. Even a follower that is behind can join while
+    ///   the high watermark is below the start of this leader epoch, because the leader cannot advance the high
+    ///   watermark until another replica joins.
     ///
-    /// - Parameter receivesWrites: True if the partition keeps accepting writes. The follower then joins only if the
-    ///   ISR is below `min.insync.replicas`, because it cannot store new records and would drop out of the ISR again.
+    /// - Parameter receivesWrites: True if the partition keeps accepting writes.
     public func admitsFullFollower(at offset: Offset, receivesWrites: Bool) -> Bool {
         guard !hasEnoughInSync else { return offset >= logEnd && !receivesWrites }
         return offset >= logEnd || !isHighWatermarkCurrent
@@ -259,9 +262,9 @@ public struct LeaderReplica: Sendable {
 
     // MARK: Slow replicas
 
-    /// The minimum time between two requests in which a slow partition leader asks the controller to move the
-    /// leadership to another replica. The delay is needed because the controller may run Apache Kafka, which always
-    /// rejects such a request.
+    /// How long a slow partition leader waits before it asks the controller again to move the leadership to another
+    /// replica. In a mixed cluster, the active controller can be an Apache Kafka node, which rejects every such
+    /// request. This backoff keeps the leader from retrying constantly.
     static let slowHandOverBackoff = Duration.seconds(10)
 
     /// True if a replica has unacknowledged records, or a latency that `takeLatencies` has not returned yet. While
@@ -391,15 +394,17 @@ public struct LeaderReplica: Sendable {
         followers.filter { isAlive($0.id) }.reduce(own) { min($0, $1.logStart) }
     }
 
-    /// Returns true if the controller may elect `follower` as leader even if the follower sends no further fetch. If
-    /// the ISR is below `min.insync.replicas`, any follower may be an eligible leader replica (KIP-966).
+    /// Returns true if the controller could elect `follower` as leader, even if the follower stops fetching now. The
+    /// result is true for every follower while the ISR is below `min.insync.replicas`, because any follower might then
+    /// be on the controller's list of eligible leader replicas (ELR, KIP-966).
     public func mayBeElected(_ follower: BrokerID) -> Bool {
         !hasEnoughInSync || inMaximalISR(follower) || pendingRemovals.contains(follower)
     }
 
-    /// Returns true if a follower is copying the whole log. Compaction must then retain all tombstones and transaction
-    /// markers (decision 0350). The follower may already have copied a record, and still needs the tombstone that
-    /// deletes the record or the marker that ends the record's transaction.
+    /// Returns true if a follower is fetching the whole log from its start, for example because its own log was empty.
+    ///
+    /// Until the follower has finished, compaction must keep all tombstones and transaction markers (decision 0350).
+    /// Otherwise the follower could fetch a record, but miss the later tombstone or marker that applies to the record.
     ///
     /// - Parameter deleteRetention: The topic's `delete.retention.ms`.
     public func isAwaitingCopy(deleteRetention: Duration, now: Instant) -> Bool {
@@ -409,10 +414,14 @@ public struct LeaderReplica: Sendable {
         }
     }
 
-    /// Selects the preferred read replica (KIP-392) among the in-sync followers that are in the consumer's rack and
-    /// have `offset`, or returns nil. The follower with the highest end offset wins, and in a tie the follower that
-    /// caught up last. A follower outside the ISR may still have records that the others have deleted, so it is never
-    /// selected.
+    /// Returns the preferred read replica (KIP-392) for a consumer that fetches from `offset`, or nil if no follower
+    /// qualifies.
+    ///
+    /// A follower qualifies if it is in the ISR, is in the consumer's rack, and has `offset` in its log. The ISR is
+    /// required because an out-of-sync follower could serve records that the leader has already deleted.
+    ///
+    /// The method chooses the qualifying follower with the highest end offset. In a tie, it chooses the follower that
+    /// was most recently caught up with the leader.
     public func preferredReadReplica(holding offset: Offset, isInSameRack: (BrokerID) -> Bool)
         -> BrokerID?
     {

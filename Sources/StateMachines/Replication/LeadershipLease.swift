@@ -1,28 +1,29 @@
 public import Model
 
-/// The lease during which a broker may assume that it still leads its partitions, and may therefore acknowledge writes
-/// on its own (`acks=1`).
+/// The period during which a broker can assume that it still leads its partitions. While the lease is valid, the broker
+/// is allowed to acknowledge writes on its own (`acks=1`).
 ///
-/// No other broker becomes leader before the controller fences this broker. The lease must therefore expire before any
-/// controller could fence this broker. A newly active controller waits for a grace period (`activationGrace`) before it
-/// fences a broker. The earliest time of fencing depends on what the broker has observed:
+/// Another broker can become the leader only after a controller has fenced this broker. So the lease must expire before
+/// the earliest time at which any controller could fence this broker. That time depends on what the broker has
+/// observed:
 ///
-/// - *A heartbeat response has arrived.* The response grants a lease of the duration `leaseMax`, measured from when the
-///   heartbeat was **sent**. The responding controller has not fenced the broker, and waits for the session timeout
-///   before it does so. The lease must also be safe if a successor replaces that controller:
-///   - The controller may have lost its leadership without knowing. `leaseMax` is derived from three durations that
-///     cover this case. The first two start when the voters last confirmed the controller's leadership. The controller
-///     stops responding after `confirmationAgeMax`. The voters elect a successor no earlier than after the quorum fetch
-///     timeout. The successor then waits for `activationGrace`.
-///   - The controller may have resigned. A successor is then elected immediately, but waits until all leases that the
-///     resigned controller has granted have expired.
-/// - *The heartbeat connection has failed.* If both sides saw the disconnect, the controller fences the broker after a
-///   grace period (`connectionGrace`). If only the controller saw the disconnect, the controller waits until the lease
-///   for the last received heartbeat has expired.
-/// - *The controller process is down* (connection refused). Only a new controller can fence the broker, and that
-///   controller first waits for `activationGrace`.
-/// - *Another controller is or will be active.* That controller also first waits for `activationGrace`.
-/// - *The broker is fenced or has lost its registration.* Another broker may already be the leader.
+/// - *A heartbeat response has arrived.* The lease lasts for `leaseMax` from the time at which the heartbeat was
+///   **sent**. The responding controller waits for the session timeout before it fences the broker.
+/// - *The heartbeat connection has failed.* If both sides saw the disconnect, the controller waits for
+///   `connectionGrace` before it fences the broker. If only the controller saw the disconnect, it waits until the lease
+///   has expired.
+/// - *The controller process is down (connection refused), or the active controller is changing.* A newly active
+///   controller waits for `activationGrace` before it fences any broker.
+/// - *The broker is fenced or has lost its registration.* The lease ends at once, because another broker may already be
+///   the leader.
+///
+/// The lease must also be safe if the active controller changes and the broker does not notice:
+///
+/// - If the old controller has resigned, its successor waits until all leases from the old controller have expired.
+/// - The old controller can also lose its leadership without knowing. Suppose that the voters last confirmed its
+///   leadership at time 0. The old controller grants leases until the time `confirmationAgeMax`. A successor fences no
+///   broker before the time `quorumFetchTimeout + activationGrace`. `leaseMax` is derived from the difference between
+///   these two times.
 ///
 /// Only a heartbeat response extends the lease. The other events can only shorten the lease. See
 /// `docs/decisions/0010-expire-the-lease-before-fencing.md`, which also lists the cases that are not covered.
@@ -38,10 +39,10 @@ public struct LeadershipLease: Hashable, Sendable {
         /// Derives the lease duration from the broker's and the controller's timeouts.
         ///
         /// - Parameters:
-        ///   - longest: The upper limit of the lease duration. A controller may assume that a lease has expired if the
-        ///     lease was granted longer ago than this limit.
-        ///   - confirmationAgeMax: How long the active controller keeps responding to heartbeats without a new
-        ///     confirmation from the voters that it is still the quorum's leader.
+        ///   - longest: The maximum lease duration. The controller relies on every lease having expired after this
+        ///     time.
+        ///   - confirmationAgeMax: How long the active controller keeps responding to heartbeats after the voters last
+        ///     confirmed that it leads the quorum.
         public init(
             longest: Duration, quorumFetchTimeout: Duration, confirmationAgeMax: Duration,
             heartbeatInterval: Duration, connectionGrace: Duration, activationGrace: Duration
@@ -122,9 +123,12 @@ public struct LeadershipLease: Hashable, Sendable {
         shorten(to: granted)
     }
 
-    /// Records evidence that the active controller is changing, which shows that this broker is not isolated. The
-    /// broker has either discovered a new controller, or the previous controller has rejected a heartbeat or a
-    /// connection. This method sets `handoverDeadline`, but does not extend the leadership lease.
+    /// Records a sign that the active controller is changing: this broker has discovered a new controller, or the
+    /// previous controller has rejected a heartbeat or a connection. In each case another node has responded, so this
+    /// broker is not cut off from the network.
+    ///
+    /// Client requests may now wait until `handoverDeadline` for the renewal of the leadership lease. This method does
+    /// not extend the lease itself.
     public mutating func handoverObserved(at now: Instant) {
         handoverDeadline = handoverDeadline ?? now + Self.handoverWaitMax
     }

@@ -1,14 +1,14 @@
 internal import Model
 
-/// The progress of a follower that copies the leader's log from the start, in one leader epoch (decision 0350). The
-/// leader and the follower each track this progress.
+/// The progress of a follower that copies the leader's whole log, within one leader epoch (decision 0350). The leader
+/// and the follower each track this progress.
 ///
-/// A follower that fetches a compacted range cannot know whether compaction has removed tombstones or transaction
-/// markers. The follower could therefore keep older records that are in fact deleted or aborted.
+/// The leader's compaction can remove a tombstone or a transaction marker before a follower has fetched it. If the
+/// follower already has the older records, it never learns that these records were deleted or aborted.
 ///
-/// Fetching a compacted range is safe only if the follower started with an empty log. That log can be the follower's
-/// current log, or a new log that will replace the current log (`LogReplacement`). During such a copy, the leader
-/// retains its tombstones and markers for as long as the follower makes progress.
+/// To avoid this, a follower fetches compacted records only as part of a full copy into an empty log. The follower
+/// either fills its current log, if that is empty, or builds a new log (`LogReplacement`). As long as the copy makes
+/// progress, the leader retains its tombstones and markers.
 struct LogCopy: Equatable, Sendable {
     /// A leader keeps its tombstones while a follower copies the whole log. If the follower stops making progress, the
     /// leader keeps the tombstones for at least this much longer.
@@ -38,12 +38,12 @@ struct LogCopy: Equatable, Sendable {
         now - advancedAt <= max(Self.pauseMin, deleteRetention)
     }
 
-    /// Returns true if the follower has recently made progress in copying the leader's log. The follower can then
-    /// assume that the leader has not removed any tombstones or transaction markers during the copying.
+    /// Returns true if the follower can assume that the leader has kept all tombstones and transaction markers while
+    /// the follower was copying the leader's log.
     ///
-    /// Whenever the follower makes progress, the leader keeps its tombstones and markers for a limited time (see
-    /// `isAwaited`). "Recently" means within half of that time. The margin is needed because the follower starts to
-    /// measure the time later than the leader does.
+    /// Each time the follower makes progress, the leader restarts a timer, and keeps the tombstones and markers until
+    /// the timer expires (see `isAwaited`). The follower runs its own timer, which starts later than the leader's
+    /// timer. To allow for this delay, the follower's timer expires after half the time.
     func isUninterrupted(deleteRetention: Duration, now: Instant) -> Bool {
         now - advancedAt <= max(Self.pauseMin, deleteRetention) / 2
     }

@@ -1,23 +1,26 @@
 public import Model
 
 /// The state machine of a follower that must replace its log with a copy of the leader's log (decisions 0350 and 0507).
-/// The state is valid for one leader epoch. The state machine decides when the follower starts to build the new log
-/// (`LogReplacement`), and how long the follower stays out of the ISR in the meantime.
+/// It decides when the follower starts to build the new log (`LogReplacement`), and how long the follower stays out of
+/// the ISR in the meantime. Its state is valid for one leader epoch.
 ///
-/// A leader adds a follower to the ISR when the follower fetches at or above the high watermark. To stay out of the
-/// ISR, the follower therefore delays such fetches. This technique also works with an Apache Kafka leader.
+/// A leader adds a follower to the ISR when the follower fetches at or above the high watermark. The follower stays out
+/// of the ISR by holding back these fetches. This also works with an Apache Kafka leader.
 ///
-/// Invariants for a follower whose records are intact:
-/// - The follower delays a fetch only if it is certain that it is outside the ISR.
-/// - The follower delays a fetch only if the ISR is large enough without the follower.
-/// - The follower stops delaying fetches at most `isrDelayMax` after the first delay began.
-/// - If the leader commits a record that the follower lacks, the delays stop within `unreplicatedTimeMax`.
+/// If the follower's records are intact, these invariants apply:
+/// - The follower holds back a fetch only when it knows that it is outside the ISR.
+/// - The follower holds back a fetch only when the ISR has enough other replicas.
+/// - The follower resumes normal fetching within `isrDelayMax` of the first fetch that it held back.
+/// - If the leader commits a record that the follower lacks, the follower resumes within `unreplicatedTimeMax`.
 public struct LogRebuild: Sendable {
     /// The longest time for which a follower deliberately stays out of the ISR, although it has caught up with the
     /// leader. The follower stays out while it replaces its log with a copy of the leader's log.
     public static let isrDelayMax = Duration.seconds(10)
-    /// While a follower rebuilds its log, it delays its fetches in order to stay out of the ISR. If the leader commits
-    /// a record that the follower lacks, the follower must resume fetching within this time.
+    /// The longest time for which a follower continues to delay its fetches after the leader has committed a record
+    /// that the follower lacks.
+    ///
+    /// A follower delays its fetches while it rebuilds its log. Otherwise the leader would see that the follower has
+    /// caught up, and would add the follower to the ISR.
     ///
     /// The value equals the pause of an Apache Kafka follower after a failed fetch (`replica.fetch.backoff.ms`).
     static let unreplicatedTimeMax = Duration.seconds(1)
@@ -28,9 +31,9 @@ public struct LogRebuild: Sendable {
     static let backoff = Duration.seconds(1)
     /// The maximum backoff between two attempts of a follower to rebuild its log.
     ///
-    /// The leader does not remove tombstones during an attempt, or for a grace period after an abandoned attempt. This
-    /// backoff is longer than the grace period, so that repeated failed attempts cannot make the leader keep its
-    /// tombstones forever.
+    /// The leader keeps its tombstones while a follower rebuilds its log. If the attempt fails, the leader keeps them
+    /// for an additional grace period. This backoff is longer than that grace period, so that the leader can remove
+    /// tombstones between the attempts of a follower that keeps failing.
     static let backoffMax = Duration.seconds(1_800)
 
     /// The reason why the follower is not rebuilding its log at present.
@@ -50,8 +53,8 @@ public struct LogRebuild: Sendable {
         let start: Instant
         /// The follower's log end offset at the start of this delay.
         let logEnd: Offset
-        /// The last time at which the follower was known to have all committed records. The follower knows this
-        /// whenever the leader responds with a high watermark at or below `logEnd`.
+        /// The last time at which the leader reported a high watermark at or below the follower's `logEnd`. At that
+        /// time, the follower had all committed records.
         var leaderIdleAt: Instant
 
         var end: Instant { min(start + isrDelayMax, leaderIdleAt + unreplicatedTimeMax) }
@@ -74,17 +77,18 @@ public struct LogRebuild: Sendable {
 
     /// Creates the state of a follower that must rebuild its log.
     ///
-    /// - Parameter isOutsideISR: True if the follower is not in the ISR and has not fetched in the current leader
-    ///   epoch. Such a follower is certain to stay outside the ISR until it sends a fetch request.
+    /// - Parameter isOutsideISR: True if the follower is not in the ISR and has sent no fetch request in the current
+    ///   leader epoch. The second condition guarantees that the leader is not about to add the follower to the ISR.
     public init(isOutsideISR: Bool) { self.isOutsideISR = isOutsideISR }
 
-    /// Finds the last fetched batch that has offset gaps in it or before it, which the leader's compaction may have
-    /// caused. Returns the end offset of that batch, or nil if the batches have no such gap.
+    /// Checks the batches that a follower has fetched for offset gaps, which the leader's compaction may have caused. A
+    /// batch has a gap if offsets are missing within the batch or directly before it.
     ///
     /// - Parameters:
     ///   - batches: The offsets and the number of records of each fetched batch.
     ///   - logEnd: The follower's log end offset before the append.
     ///   - limit: Gaps at or above this offset are ignored, because the leader's compaction has not caused them.
+    /// - Returns: The end offset of the last batch that has a gap, or nil if no batch has a gap.
     public static func endOfLastGap(
         in batches: [(offsets: Range<Offset>, recordCount: Int)], after logEnd: Offset,
         below limit: Offset
@@ -103,8 +107,8 @@ public struct LogRebuild: Sendable {
 
     // MARK: The ISR
 
-    /// Processes the high watermark in a response of the leader. The high watermark never passes the log end offset of
-    /// an ISR member, so a high watermark above `logEnd` proves that this follower is outside the ISR.
+    /// Processes the high watermark in a Fetch response from the leader. Every ISR member has all records below the
+    /// high watermark. If `logEnd` is below the high watermark, this follower therefore cannot be in the ISR.
     ///
     /// - Parameter logEnd: The follower's log end offset before it appends the records of the response.
     public mutating func leaderResponded(highWatermark: Offset, logEnd: Offset, now: Instant) {
@@ -115,15 +119,15 @@ public struct LogRebuild: Sendable {
         }
     }
 
-    /// Returns true if the follower may fetch from `logEnd` now. If the result is true, the caller must send that
-    /// fetch.
+    /// Returns true if the follower is allowed to fetch from `logEnd` now. If the result is true, the caller must send
+    /// that fetch.
     ///
     /// - Parameter isNeededInISR: True if the partition rejects writes until another replica joins the ISR, or if the
     ///   leader is the only member of the ISR.
-    /// - Parameter lacksRecords: True if the follower is outside the ISR, and some of its records are damaged or may
-    ///   differ from the leader's records. Such a follower must not fetch at the high watermark, because the leader
-    ///   would then count these records as replicated. The follower first rebuilds its log from the leader, unless
-    ///   `obstacle` prevents the rebuild.
+    /// - Parameter lacksRecords: True if the follower is outside the ISR, and has records that are damaged or may
+    ///   differ from the leader's records. A fetch from the high watermark would tell the leader that the follower has
+    ///   replicated these records. This method holds back that fetch until the follower has rebuilt its log. If a
+    ///   rebuild is impossible (`obstacle` is set), the fetch is allowed.
     public mutating func admitFetch(
         from logEnd: Offset, isNeededInISR: Bool, lacksRecords: Bool = false, now: Instant
     ) -> Bool {
@@ -164,8 +168,9 @@ public struct LogRebuild: Sendable {
         (replacement, obstacle, queuedSince) = (LogReplacement(now: now), nil, nil)
     }
 
-    /// Records that the partly built new log was discarded. After a failure, the follower joins the ISR with its
-    /// current log, and the next attempt starts after an exponential backoff.
+    /// Records that an attempt to rebuild the log has ended, and that the incomplete new log was discarded. If the
+    /// attempt has failed, the next attempt starts after an exponential backoff. In the meantime, the follower keeps
+    /// its old log and is allowed to join the ISR.
     ///
     /// - Parameter failure: The cause of the failure, or nil if the attempt was only cancelled.
     public mutating func attemptEnded(failure: Obstacle?, now: Instant) {

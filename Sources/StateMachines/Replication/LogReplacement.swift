@@ -1,16 +1,17 @@
 public import Model
 
 /// The state machine of one attempt to build a new log (the *replacement*) for a follower, within one leader epoch
-/// (decision 0350). Meanwhile, the follower's current log stays in service and keeps following the leader.
+/// (decision 0350). Meanwhile, the follower keeps replicating into its current log.
 ///
-/// The replacement has two sections. The *leader section* is copied from the leader's log, and ends at
-/// `leaderSectionEnd`. The *local section* continues from that offset, and is copied from the follower's current log.
-/// No replica has compacted away any record in the local section, so the replacement never mixes the compaction results
-/// of two replicas.
+/// The replacement is built in two sections:
 ///
-/// Invariant: copying the local section begins only after the follower's current log has reached every high watermark
-/// that the leader reported while the leader section was copied. Therefore, if the leader's compaction has removed a
-/// record because of a newer record, the replacement contains that newer record.
+/// 1. The *leader section* has the records below `leaderSectionEnd`, and is copied from the leader.
+/// 2. The *local section* has the remaining records, and is copied from the follower's current log. Compaction has
+/// removed none of these records on any replica, so the replacement reflects only the leader's compaction.
+///
+/// The leader section can lack a record because the leader's compaction has found a newer record with the same key. The
+/// replacement must contain that newer record. To ensure this, step 2 waits until the follower's current log has
+/// reached the highest high watermark that the leader reported during step 1.
 public struct LogReplacement: Equatable, Sendable {
     /// The next operation that the caller must perform while a follower builds a new log to replace its current log.
     public enum Step: Equatable, Sendable {
@@ -22,8 +23,8 @@ public struct LogReplacement: Equatable, Sendable {
         case read(from: Offset)
         /// Wait until the follower has replicated more records from the leader into the log that is being replaced.
         case waitForLog
-        /// Notify the leader that the follower has finished copying the leader's batches into the new log. The leader
-        /// keeps expired tombstones during the copy, and can now remove them again.
+        /// Notify the leader that the follower has finished copying the leader's batches into the new log. During the
+        /// copy, the leader's compaction has kept expired tombstones. The notification allows it to remove them.
         case releaseLeader
         /// Copy the remaining records from the follower's current log to the new log, sync the new log, and swap the
         /// two logs.
@@ -51,9 +52,11 @@ public struct LogReplacement: Equatable, Sendable {
     /// The follower has copied all of the leader's batches below this offset into the new log, which will replace the
     /// follower's current log.
     private var copiedEnd = Offset.zero
-    /// The offset that the follower's current log must reach before the follower may copy the remaining records from
-    /// the current log to the new log. The value is the maximum of the high watermarks that the leader has reported
-    /// during the copy.
+    /// The highest high watermark that the leader has reported while the follower rebuilds its log.
+    ///
+    /// The follower builds a new log in two steps. It first copies the older records from the leader, and then copies
+    /// the remaining records from its own existing log. The second step waits until the existing log has reached this
+    /// offset.
     private var requiredLogEnd = Offset.zero
     private var progress: LogCopy
 
@@ -75,13 +78,15 @@ public struct LogReplacement: Equatable, Sendable {
         return .releaseLeader
     }
 
-    /// Records that the follower's current log has not diverged from the leader's log.
+    /// Records that the follower's current log has not diverged from the leader's log, so the follower can start to
+    /// copy records into its new log.
     ///
-    /// This method also sets `leaderSectionEnd`, the offset that determines where the replacement log gets its records.
-    /// The records below that offset come from the leader, and the later records come from the current log.
+    /// This method also sets `leaderSectionEnd`. The follower copies the records below that offset from the leader, and
+    /// the remaining records from its current log.
     ///
-    /// - Parameter isCompactedAboveHighWatermark: True if the follower may have compacted its log at or above the
-    ///   leader's high watermark. This is possible because a leader's high watermark can be low just after a restart.
+    /// - Parameter isCompactedAboveHighWatermark: True if the follower may have compacted records at or above the
+    ///   leader's high watermark. For example, a leader that has just restarted can report a high watermark that is too
+    ///   low.
     public mutating func matchedLeader(
         highWatermark: Offset, logEnd: Offset, isCompactedAboveHighWatermark: Bool
     ) {
@@ -98,15 +103,15 @@ public struct LogReplacement: Equatable, Sendable {
     public mutating func copied(upTo end: Offset, highWatermark: Offset, now: Instant) {
         copiedEnd = max(copiedEnd, min(end, leaderSectionEnd))
         requiredLogEnd = max(requiredLogEnd, highWatermark)
-        // Do not update `progress` if copying has paused for a long time. During the pause, the leader may have removed
-        // tombstones that the new log needs, so `nextStep` must abandon the new log. `nextStep` detects the pause from
-        // `progress`, and an update would hide it.
+        // If copying has paused for a long time, the leader may have removed tombstones that the new log needs, so the
+        // new log must be abandoned. In that case, return without recording the progress. `nextStep` then sees that the
+        // last recorded progress is too old, and abandons the new log.
         guard progress.isUninterrupted(deleteRetention: .zero, now: now) else { return }
         progress.advanced(to: copiedEnd, now: now)
     }
 
-    /// Records that a read from the leader has failed. The next step is to check again with the leader whether the
-    /// follower's current log has diverged. The response to that check provides the leader's current log start offset.
+    /// Records that a read from the leader has failed. Before the follower reads again, it must ask the leader again
+    /// whether the follower's current log has diverged.
     public mutating func readFailed() {
         if phase == .reading { phase = .comparing }
     }

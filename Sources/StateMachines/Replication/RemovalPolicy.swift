@@ -13,10 +13,10 @@ public struct PartitionLeadership: Hashable, Sendable {
 }
 
 /// The reason why a broker or an offline command removes or rewrites records (decision 0507). The associated values
-/// hold the evidence for the reason, such as the leader whose response requires the removal.
+/// hold the facts that justify the removal, for example which leader has reported that the log diverges.
 ///
-/// A removal is never justified by the ISR or by the eligible leader replicas, because a broker's view of these sets
-/// can be outdated.
+/// No reason depends on the ISR or on the eligible leader replicas, because a broker's view of these sets can be
+/// outdated.
 public enum RemovalReason: Equatable, Sendable {
     /// The leader has reported that this log diverges from the leader's log, so the records after the divergence must
     /// be truncated (KIP-595).
@@ -56,8 +56,8 @@ public enum RemovalReason: Equatable, Sendable {
     case unassigned
     /// The metadata does not assign the log to this broker, but no metadata record shows that the replica was removed.
     case stray
-    /// A corrupt field of a batch header is rewritten, and the batch keeps its records. The field counts as corrupt
-    /// because it contradicts the neighboring batches, the metadata, or the manifest that describes the log segment.
+    /// A corrupt field in a batch header is being repaired. The batch keeps its records. The corruption was detected
+    /// because the field contradicts the neighboring batches, the metadata, or the log's manifest file.
     case headerRepair
     /// Log recovery has found invalid bytes that can result from a write which a power loss interrupted. There is no
     /// evidence that these bytes were ever durable.
@@ -110,8 +110,11 @@ public struct RemovalPolicy: Sendable {
         /// The records must stay for now. Deletions are suspended after a recovery of the metadata quorum, until an
         /// operator confirms that recovery (docs/design/quorum.md).
         case postpone
-        /// The records must not be removed. Either the removal was requested by a leader that the replica no longer
-        /// follows, or the `RemovalReason` justifies only the removal of lower offsets.
+        /// The records must not be removed, for one of these reasons:
+        ///
+        /// - The request came from a leader that the replica no longer follows.
+        /// - The `RemovalReason` permits removing records only up to a certain offset, and the request goes beyond that
+        ///   offset.
         case refuse
 
         public var isPermitted: Bool { self == .delete || self == .setAside }
@@ -156,12 +159,14 @@ public struct RemovalPolicy: Sendable {
         return decision
     }
 
-    /// Decides what happens to records that log recovery or an offline command removes from a log. Returns true if the
-    /// records must be kept on disk outside the log (set aside), and false if they may be deleted.
+    /// Decides whether to keep a copy of the records that log recovery or an offline command is about to remove from a
+    /// log. The decision uses neither the partition's leader nor the cluster metadata, because these callers do not
+    /// know them.
     ///
-    /// Log recovery and offline commands know neither the partition's leader nor the cluster metadata, and cannot
-    /// continue without the removal. If the policy rejects the removal, the caller has a bug, and this method ends the
-    /// process before the log changes.
+    /// The caller cannot continue without removing the records, so it must pass a `reason` that permits the removal.
+    /// Any other reason is a bug, and ends the process before the log changes.
+    ///
+    /// - Returns: True if the records must be kept on disk outside the log, and false if they may be deleted.
     @discardableResult
     public static func decideInRecovery(
         on offsets: Range<Offset>?, in partition: TopicPartition, _ reason: RemovalReason,
@@ -188,10 +193,11 @@ public struct RemovalPolicy: Sendable {
             // uncommitted may be committed.
             return isDeletionHeld || isSetAsideEnabled && mayBeCommitted ? .setAside : .delete
         case .mirrorCut, .rebuilt:
-            // Keep a copy of the removed records on disk (`.setAside`), because the follower cannot be sure that its
-            // leader has all committed records. The leader may run Apache Kafka, or an operator may have accepted a
-            // data loss on the leader. The follower may also have missed an unclean election, because a metadata
-            // snapshot does not show past elections.
+            // Keep a copy of the removed records on disk (`.setAside`). The follower cannot be sure that its leader has
+            // all committed records, for three reasons:
+            // - The leader may be an Apache Kafka broker.
+            // - An operator may have told the leader to continue despite lost records.
+            // - The leader may come from an unclean election. A metadata snapshot does not show past elections.
             return isDeletionHeld || isSetAsideEnabled ? .setAside : .delete
         case .retention, .uploaded, .compaction: return isDeletionHeld ? .postpone : .delete
         case .leaderLogStart, .deleteRecords, .tieringEnded, .repair, .moved, .headerRepair,

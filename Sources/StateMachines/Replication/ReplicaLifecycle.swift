@@ -56,10 +56,11 @@ public struct ReplicaLifecycle: Equatable, Sendable {
 
     // MARK: Replacements
 
-    /// Returns true if the replica may now start to rebuild its log from the leader's log. If the log is being moved to
-    /// another log directory, the rebuild normally waits for that move. A damaged log is the exception, because its
-    /// move can never complete. In that case, the caller must discard the move's partial copy, and rebuild the log in
-    /// the move's target directory.
+    /// Returns true if the replica can start to rebuild its log from the leader's log now.
+    ///
+    /// While the log is being moved to another log directory, a rebuild must wait. A damaged log does not wait, because
+    /// its move can never complete. For a damaged log, the caller must discard the partial copy that the move has made,
+    /// and rebuild the log in the move's target directory.
     public func mayStartRebuild(isLogDamaged: Bool) -> Bool {
         state == .serving || state == .building(.ownLog) && isLogDamaged
     }

@@ -39,9 +39,9 @@ public struct SlowReplica: Hashable, Sendable, CustomStringConvertible {
     /// The baseline against which `latency` was judged to be slow: the acknowledgement latency of the other replicas of
     /// the same partitions.
     public let reference: Duration
-    /// True if this log directory became slow just after another slow broker had given up its partition leaderships and
-    /// recovered. The likely cause is then the load of the transferred partitions. Transferring their leadership again
-    /// would therefore not help.
+    /// True if the slowness seems to move with the partition leaderships: another slow broker gave up its leaderships
+    /// and recovered, and this log directory became slow just afterwards. In that case, the load on the partitions is
+    /// the likely cause, so moving the leaderships again would not help.
     public let followsLeadership: Bool
 
     public var description: String {

@@ -1,33 +1,31 @@
 public import Model
 
-/// The state machine that finds slow disks and slow links among the replicas of the partitions that one broker leads
-/// (docs/design/replication.md).
+/// The state machine that finds slow disks and slow network links among the replicas of the partitions that one broker
+/// leads (docs/design/replication.md).
 ///
-/// In each interval, the detector compares the replicas of every partition that has writes. A replica is an *outlier*
-/// if its latency is at least `threshold`, and at least `outlierFactor` times the median latency of the partition's
-/// replicas. If all replicas are slow, the median is high, and no replica is an outlier.
+/// In each measurement interval, the detector compares the replicas of every partition that has writes. A replica is an
+/// *outlier* if its latency is at least `threshold`, and at least `outlierFactor` times the median latency of the
+/// partition's replicas. If all replicas are slow, the median is high, and no replica is an outlier.
 ///
-/// The detector combines the results of all replicas in the same log directory of a broker. A partition with few writes
-/// therefore benefits from the measurements of the other partitions. Each log directory is in one of three states:
+/// The detector combines the results of all replicas in the same log directory. This gives the detector enough
+/// measurements even if some partitions have few writes. Each log directory is in one of three states:
 ///
-///     healthy ── an outlier ─▶ suspected ── an outlier for `detectionTime` ─▶ slow
-///        ▲◀── enough normal intervals ─┘                                       │
-///        └◀───────────────────── no outlier for the hold time ─────────────────┘
-///
-/// The *hold time* is how long a slow directory must have normal latencies before it counts as healthy. The hold time
-/// doubles whenever the directory becomes slow again, so that its replicas leave and rejoin ISRs less often.
+/// - A *healthy* directory becomes suspected when it is an outlier.
+/// - A *suspected* directory becomes slow if it remains an outlier for `detectionTime`. It becomes healthy after enough
+///   normal intervals.
+/// - A *slow* directory becomes healthy after a waiting period without outliers, called the *hold time*. The hold time
+///   doubles whenever the directory becomes slow again, so that its replicas leave and rejoin ISRs less often.
 ///
 /// The detector handles three special cases:
 ///
-/// - A follower in another rack may have a high latency because of its distance. Such a follower is an outlier only if
-///   it also reports slow syncs, or if its latency has risen to `outlierFactor` times its lowest sustained latency.
-/// - If the leader's disk blocks writes, it also blocks the leader's event loop. All followers then seem to be as slow
-///   as the leader. The detector therefore also compares the leader's latency with a normal latency that another broker
-///   has reported.
-/// - A partition with a heavy load can make any leader slow, so moving the leadership only moves the problem. The
-///   detector assumes this case if a slow broker recovers after giving up its leaderships, and another log directory
-///   becomes slow just afterwards. The detector then sets `followsLeadership`, so that the leadership is not moved
-///   again.
+/// - A follower in another rack may have a high latency only because it is far away. To be an outlier, such a follower
+///   must also report slow syncs, or its latency must have risen to `outlierFactor` times its lowest sustained latency.
+/// - A leader's disk can block the leader's event loop. All followers then seem to be as slow as the leader, so no
+///   replica stands out. To detect this case, the detector also compares the leader's latency with the normal latency
+///   that another broker has reported.
+/// - A heavily loaded partition can make any leader slow. The symptom is that a slow broker recovers after giving up
+///   its leaderships, and another log directory becomes slow just afterwards. Moving the leadership again would only
+///   move the problem, so the detector sets `followsLeadership` to prevent that move.
 public struct SlowReplicaDetector: Sendable {
     static let outlierFactor = 4
     /// How long a log directory's latency must stay abnormally high before the directory counts as slow. A shorter
@@ -43,9 +41,9 @@ public struct SlowReplicaDetector: Sendable {
     /// a normal interval, the score falls by 1. One abnormal interval thus cancels out three normal intervals, so the
     /// score grows if more than a quarter of the intervals are abnormal.
     private static let outlierScore = 3
-    /// The score at which a log directory's high latency counts as persistent. A directory's score rises after each
-    /// measurement interval with abnormally high latency. The detector marks a directory as slow, or extends that mark,
-    /// only if the high latency is persistent.
+    /// The minimum slowness score that a log directory needs before the detector marks the directory as slow. The same
+    /// minimum applies before the detector prolongs a directory's slow state. The score rises after each measurement
+    /// interval with abnormally high latency.
     private static let persistentScore = 3 * outlierScore
     private static let scoreMax = 4 * outlierScore
 
@@ -96,12 +94,13 @@ public struct SlowReplicaDetector: Sendable {
         var cause = SlowReplica.Cause.link
         var latency = Duration.zero
         var reference = Duration.zero
-        /// The number of partitions in which this log directory was abnormally slow during the current interval, minus
-        /// the number of partitions in which it was normal. The value is nil if no partition was measured.
+        /// The votes on whether this log directory was slow during the current interval, or nil if no partition was
+        /// measured. Each partition adds 1 if the directory was abnormally slow, and subtracts 1 if the directory was
+        /// normal.
         ///
-        /// `syncedVotes` covers the partitions whose replicas sync records to disk before they acknowledge them.
-        /// `unsyncedVotes` covers the other partitions. Their latency does not depend on the disk's syncs, so
-        /// `unsyncedVotes` is used only if `syncedVotes` is nil.
+        /// A partition votes in `syncedVotes` if its replicas sync records to disk before they acknowledge them, and
+        /// otherwise in `unsyncedVotes`. Only the first kind of partition can reveal slow syncs, so the detector uses
+        /// `unsyncedVotes` only if `syncedVotes` is nil.
         var syncedVotes: Int?
         var unsyncedVotes: Int?
     }
@@ -115,9 +114,9 @@ public struct SlowReplicaDetector: Sendable {
     private var slowSyncs: (current: Set<ReplicaLocation>, previous: Set<ReplicaLocation>) = (
         [], []
     )
-    /// The baseline latencies for the leaders that other brokers have reported as slow, by the leader's broker ID. Each
-    /// report includes the latency that the reporting broker measures for healthy replicas, and that latency is the
-    /// baseline. The detector keeps the reports of the current and the previous measurement interval.
+    /// The latencies that other brokers have measured for healthy replicas. A broker sends such a latency when it
+    /// reports a leader as slow, and the detector compares that leader's latency with it. The key is the leader's
+    /// broker ID. There is one dictionary for the current measurement interval, and one for the previous interval.
     private var references: (current: [BrokerID: Duration], previous: [BrokerID: Duration]) = (
         [:], [:]
     )
@@ -128,8 +127,9 @@ public struct SlowReplicaDetector: Sendable {
 
     /// Records the mean latency of `follower` in the current interval, and updates the follower's baseline latency.
     ///
-    /// For each pair of consecutive measurements, this method takes the higher latency. The baseline is the minimum of
-    /// these values, so a single low measurement cannot lower the baseline.
+    /// The baseline is the lowest latency that the follower has met in two consecutive intervals. A single unusually
+    /// fast interval therefore cannot lower the baseline. For example, the latencies 9, 2, 8 and 7 ms give a baseline
+    /// of 8 ms.
     public mutating func recordMeanLatency(_ latency: Duration, of follower: BrokerID) {
         let lowest = baselines[follower].map {
             min($0.lowest ?? .seconds(Int32.max), max($0.latest, latency))
@@ -168,9 +168,9 @@ public struct SlowReplicaDetector: Sendable {
         }
     }
 
-    /// Returns true if a replica's high latency is explained by its network distance from the leader. That is the case
-    /// if the replica is in another rack, has reported no slow disk syncs, and has never sustained a much lower
-    /// latency.
+    /// Returns true if a replica's high latency is explained by its network distance from the leader. Three conditions
+    /// must hold: the replica is in another rack, its broker has not recently reported a slow sync of the replica's
+    /// disk, and the latency is not much higher than the lowest latency measured for that broker.
     private func isExplainedByDistance(_ sample: Sample) -> Bool {
         let location = sample.location
         guard sample.isInOtherRack, !slowSyncs.current.contains(location),
@@ -187,10 +187,10 @@ public struct SlowReplicaDetector: Sendable {
         histories[location]?.cause = .disk(path: path)
     }
 
-    /// Stores another broker's report that `leader` is slow.
+    /// Stores a baseline latency for the broker `leader`. Another broker sends this baseline when it has found `leader`
+    /// to be slow. The detector uses the baseline to make its own decision on whether `leader` is slow.
     ///
-    /// - Parameter latency: The latency that the reporting broker has measured for healthy replicas. The detector uses
-    ///   this value as a baseline when it decides whether `leader` is slow.
+    /// - Parameter latency: The baseline, which is the latency that the other broker has measured for healthy replicas.
     public mutating func referenceReported(_ latency: Duration, for leader: BrokerID) {
         references.current[leader] = latency
     }

@@ -192,9 +192,11 @@ public struct TransactionCoordinatorShard: Sendable {
         }
     }
 
-    /// Aborts the ongoing transactions that had written to `topic` when it was deleted, and fences their producers.
-    /// When the topic is undeleted, its partitions abort the records of these transactions, so the transactions must
-    /// not commit (docs/design/replication.md).
+    /// Aborts the ongoing transactions that include the deleted `topic` and that began no later than `deletedAt`. Also
+    /// fences their producers.
+    ///
+    /// These transactions must not commit, because undeleting the topic aborts their records in the topic's partitions
+    /// (docs/design/replication.md).
     public func abortTransactions(
         writingTo topic: Identifier, deletedAt: Timestamp, time: Timestamp
     ) -> [TransactionEffect] {

@@ -91,9 +91,9 @@ package struct ClusterRestore: Sendable {
 
     /// True if the user has specified the new cluster's ID.
     ///
-    /// By default, the ID is derived from the restore point and the replica placement. Nodes that were restored with
-    /// different options therefore get different cluster IDs, and cannot form a cluster. A user-specified ID does not
-    /// prevent that mistake.
+    /// The default ID is derived from the restore point and the replica placement. If an operator restores nodes with
+    /// different options by mistake, the nodes get different IDs and cannot form a cluster. A user-specified ID lacks
+    /// this protection.
     var hasChosenClusterID: Bool { clusterID != plan.clusterID }
 
     /// The first records of the new cluster's metadata log.

@@ -21,12 +21,13 @@ struct RestoreAttachment: Sendable {
 
     /// The first leader epoch of each tiered topic in the new cluster.
     private(set) var firstEpochs: [Identifier: LeaderEpoch] = [:]
-    /// The config records for the new cluster. These configs prevent the new cluster from changing the original
-    /// cluster's tiered storage bucket. They also prevent the new cluster from reading remote records that were written
-    /// after the restore point.
+    /// The point at which the local log of each restored partition starts: an offset, with the leader epochs and the
+    /// producer state at that offset. The records below that offset stay in the tiered storage bucket. A partition has
+    /// no entry if the restore writes all of its records to disk.
     private(set) var localStarts: [LogID: LogContinuation] = [:]
-    /// The config records for the new cluster that keep it from changing the original cluster's tiered storage bucket,
-    /// and from reading remote records that were written after the restore point.
+    /// The config records for the restored cluster. They impose two restrictions on that cluster:
+    /// - It must not change the original cluster's tiered storage bucket.
+    /// - It must not read remote records that were written after the restore point.
     private(set) var configs: [ConfigRecord] = []
     /// The lines of output that tell the user which records the restored cluster will read from the tiered storage
     /// bucket. The restore does not copy these records to disk.

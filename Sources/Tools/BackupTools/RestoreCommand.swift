@@ -109,11 +109,12 @@ package enum RestoreCommand: Tool {
         return ExitCode.success
     }
 
-    /// Throws unless `--time` is the exact time of the restore point, which ensures that all nodes use the same restore
-    /// point. Without `--time`, each node would use the restore point that is the newest when its restore runs.
+    /// Throws unless `--time` is the exact time of the restore point. This ensures that all nodes use the same restore
+    /// point. Without `--time`, the nodes could use different points, because each node picks the newest point when its
+    /// own restore runs.
     ///
-    /// This check is needed with `--cluster-id`. The nodes then have the same cluster ID even if their restore points
-    /// differ, and would detect the difference only after they have started.
+    /// Call this method if the user has passed `--cluster-id`. That option gives all nodes the same cluster ID even if
+    /// their restore points differ, so the nodes would notice the mismatch only after they have started.
     private static func requireExactTime(of restore: ClusterRestore, _ arguments: Arguments)
         throws(ToolFailure)
     {

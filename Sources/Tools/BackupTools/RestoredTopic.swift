@@ -76,9 +76,10 @@ struct RestoredTopic {
 
     private var sizeLimit: String { String(Self.recordBytesMax + identity % 1_000_000) }
 
-    /// Returns the temporary configs that the new topic has while its records are being restored. With these configs,
-    /// the topic accepts and keeps every record. `max.message.bytes` gets a value that is specific to this restore, so
-    /// that `--resume` can recognize the topic.
+    /// Returns the temporary configs that make the new topic accept and keep every record during the restore.
+    ///
+    /// The value of `max.message.bytes` also serves as a label: its last digits identify this restore. `--resume` uses
+    /// the label to recognize a topic that the interrupted restore has created.
     private func temporaryConfigs(keepsOffsets: Bool, liftsTimestampLimits: Bool = true)
         -> [(key: String, value: String)]
     {

@@ -14,9 +14,11 @@ struct TopicWriter {
         let partition: TopicPartition
         let keepsOffsets: Bool
         var rewriter: PartitionRewriter
-        /// The last record in the target partition when an interrupted restore is resumed. The writer compares this
-        /// record with the backup, to detect whether another producer has written to the topic. The value is nil after
-        /// that comparison, and is always nil if the restore preserves the original offsets.
+        /// The record that a resumed restore has found at the end of the target partition. The writer compares this
+        /// record with the backup to detect whether another producer has written to the topic, and then sets the value
+        /// to nil.
+        ///
+        /// The value is always nil if the restore preserves the original offsets.
         var unchecked: ConsumerRecord?
     }
 

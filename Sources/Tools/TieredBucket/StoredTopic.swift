@@ -82,9 +82,11 @@ package struct StoredTopic {
         return runs
     }
 
-    /// Returns the partition's newest remote segment, which is the last segment of the highest leader epoch. New
-    /// records are appended after that segment. Another segment can have a higher end offset, if an unclean election
-    /// has discarded that other segment's records.
+    /// Returns the partition's newest remote segment, after which new records are appended. This is the last segment of
+    /// the highest leader epoch.
+    ///
+    /// The end offset alone does not identify the newest segment. After an unclean election, a segment of an older
+    /// epoch can hold discarded records with higher offsets.
     package static func newest(among segments: [Segment]) -> Segment? {
         segments.max {
             ($0.metadata.lastEpoch, $0.metadata.endOffset) < (

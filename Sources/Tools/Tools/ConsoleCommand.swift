@@ -82,9 +82,9 @@ enum ConsoleCommand: Tool {
         } catch {
             throw .failed(error.description)
         }
-        // If a flag is absent, read the equivalent `console.*` setting from the client properties. These settings
-        // normally configure a console that runs inside a node. They must work for this command too, because the
-        // console's messages refer the user to them.
+        // If a flag is absent, read the equivalent `console.*` setting from the client properties. The console's
+        // messages tell the user to change `console.*` settings. That advice must work both for a console that runs
+        // inside a node and for a console that this command starts.
         func values(_ flag: String, or setting: String) -> [String] {
             let listed = (properties[setting] ?? "").split { $0 == "," || $0 == " " }
             return arguments.has(flag) ? arguments.values(flag) : listed.map(String.init)

@@ -33,8 +33,8 @@ extension BackupSession {
         planChecks(highWatermarks: highWatermarks, now: now)
     }
 
-    /// The partitions whose leaders report that the partition has never had a record, in ascending order. The list
-    /// omits the unreadable partitions that the backup has left out of the next restore point.
+    /// The partitions that have never had a record according to their leaders, in ascending order. The list covers only
+    /// the partitions that the next restore point will include.
     package var emptyPartitions: [TopicPartition] {
         includedPartitions.filter { trackers[$0]?.emptyLog != nil }
     }
@@ -48,8 +48,9 @@ extension BackupSession {
         }
     }
 
-    /// Records that partitions cannot be read. Leaves these partitions out of the next restore point if each partition
-    /// has been failing for `timeout`, and if other partitions remain.
+    /// Records a read failure for each partition in `failed`. If all of these partitions have been failing for at least
+    /// `timeout`, this method leaves them out of the next restore point. It leaves nothing out if the restore point
+    /// would then have no partitions.
     ///
     /// - Returns: True if partitions were left out, so that the backup can try again to take the restore point.
     package mutating func leaveOut(_ failed: [TopicPartition], now: Instant, timeout: Duration)

@@ -40,8 +40,10 @@ extension BackupSession {
         for partition in partitions { trackers[partition]?.releaseChanges() }
     }
 
-    /// Receives the result of one query for the high watermarks of all partitions in the restore point. After
-    /// `beginAttempt()`, the caller must query the high watermarks before it fetches any records.
+    /// Records the high watermarks of the partitions that the next restore point will include.
+    ///
+    /// After `beginAttempt()`, the caller must first query the high watermarks and pass them to this method. Only then
+    /// is the caller allowed to fetch records.
     package mutating func receive(highWatermarks: [TopicPartition: Offset]) {
         for partition in includedPartitions {
             let position = trackers[partition]?.progress.position
@@ -55,14 +57,18 @@ extension BackupSession {
         }
     }
 
-    /// Records the producers for which no coordinator is writing commit or abort markers. The caller must determine
-    /// these producers after it has read the high watermarks, and before it reads the high watermarks again.
+    /// Stores the IDs of the producers that have no transaction markers in flight. For these producers, the transaction
+    /// coordinator is not currently writing commit or abort markers.
+    ///
+    /// The caller must follow this order: read the high watermarks, determine these producers, and then read the high
+    /// watermarks again.
     package mutating func receive(producersWithoutPendingMarkers: Set<ProducerID>) {
         attempt?.readings.record(producersWithoutPendingMarkers: producersWithoutPendingMarkers)
     }
 
-    /// Searches for the end offsets of a restore point that splits no transaction (see `ConsistentCut`). Each log must
-    /// have been fetched up to the high watermark that was read last.
+    /// Searches for offsets at which a restore point can end the logs without splitting a transaction (see
+    /// `ConsistentCut`). Before calling this method, the caller must read the partitions' high watermarks, and then
+    /// fetch each partition up to its high watermark.
     package func search(in topology: ClusterTopology) -> SearchResult {
         guard let attempt, !attempt.isInvalid else { return .invalid }
         let trackers = includedPartitions.compactMap { self.trackers[$0] }

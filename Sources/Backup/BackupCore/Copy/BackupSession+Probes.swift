@@ -2,9 +2,12 @@ internal import Bytes
 package import Model
 internal import Records
 
-/// The handling of offsets that a leader cannot serve (docs/design/backup.md), and the comparison of earlier copies
-/// with the leaders' logs. A *gap* is a range of offsets that the backup has skipped because the leader could not serve
-/// it. A *probe* is a fetch that examines the leader's log instead of continuing the copy.
+/// The methods that examine the leaders' logs with extra fetches, called *probes* (docs/design/backup.md). Probes have
+/// two purposes:
+///
+/// - When a leader cannot serve a range of offsets, the backup skips that range and records it as a *gap*. A probe
+///   later checks whether the leader can serve the range again.
+/// - A probe checks whether the leader still has the batches that were backed up earlier.
 extension BackupSession {
     /// The maximum number of skipped offset ranges (gaps) that the backup records for one log. Beyond this limit, a new
     /// gap is merged with the last gap.
@@ -47,10 +50,12 @@ extension BackupSession {
             let gaps = gaps(of: partition)
             if !gaps.isEmpty, probes.gapCheckTime.map({ hasWaited(since: $0, now: now) }) ?? true {
                 probes.gapCheckTime = now
-                // Check whether the offset ranges that the backup has skipped are readable now. If so, the backup
-                // copies the log again. Fetch only the first and the last offset of each range, because only these two
-                // offsets are known to have been unreadable. An offset in between may always have been readable.
-                // Fetching that offset would succeed every time, so the backup would copy the log again and again.
+                // The backup has skipped these offset ranges because they were unreadable. Test whether a range has
+                // become readable, in which case the backup copies the log again.
+                //
+                // Test only the first and the last offset of each range, which are known to have been unreadable. An
+                // offset in the middle may have been readable all along, so testing it could trigger a useless new copy
+                // at every check.
                 probes.checks = gaps.flatMap { gap -> [LogProbes.Check] in
                     [.gap(gap, at: gap.lowerBound), .gap(gap, at: gap.upperBound - 1)]
                 }
@@ -83,13 +88,15 @@ extension BackupSession {
         }
     }
 
-    /// Returns the index in `tracker.probes.checks` of the next check to run, or nil if no check can run now. Each
-    /// check fetches from the leader to find out which records the leader has, and copies nothing. Call this method
-    /// only after the backup has copied the log up to its high watermark.
+    /// Returns the index of the next check to run in `tracker.probes.checks`, or nil if no check can run now. A check
+    /// is a fetch that only tests whether the leader has certain records. Call this method only after the backup has
+    /// copied the log up to its high watermark.
     ///
-    /// If the partition was backed up before, an `earlierCopy` check tests whether the leader still has the last batch
-    /// of that old copy. The check is unnecessary if the new copy ends with the same batch. The check must wait while
-    /// the new copy has a gap at offsets that the old copy contains.
+    /// An `earlierCopy` check tests whether the leader still has the last batch of an earlier backup of the partition.
+    /// This method skips such a check in two cases:
+    ///
+    /// - The current backup ends with the same batch, so the check is unnecessary.
+    /// - The current backup still has a gap at offsets that the earlier backup contains, so the check must wait.
     func nextCheck(of tracker: LogTracker) -> Int? {
         guard attempt == nil else { return nil }
         return tracker.probes.checks.firstIndex { check in
@@ -162,9 +169,10 @@ extension BackupSession {
 
     // MARK: Gaps
 
-    /// Handles a fetch that has failed because the leader cannot serve the next offset to copy. The method throws an
-    /// error as long as that offset has been failing for less than `gapDelay`. After that time, the method starts a
-    /// search for the next readable offset.
+    /// Handles a fetch that has failed because the leader cannot serve the requested offset.
+    ///
+    /// At first, this method throws an error. Once the fetches of the same offset have kept failing for `gapDelay`, the
+    /// method instead starts a search for the next readable offset.
     mutating func receiveFailure(of fetch: Fetch, cause: String, now: Timestamp) throws(BackupError)
     {
         let partition = fetch.partition
@@ -174,16 +182,16 @@ extension BackupSession {
         trackers[partition]?.probes.failure = (fetch.offset, since)
         let error = BackupError(
             "\(partition) cannot be read at offset \(fetch.offset.rawValue): \(cause).")
-        // Never skip unreadable offsets in `__consumer_offsets`, which is the only topic without entries in `logIDs`.
-        // Skipping would lose offset commits, so some groups would be restored with outdated offsets. The backup could
-        // not even report which groups are affected.
+        // Never skip unreadable offsets in `__consumer_offsets`. The skipped records would be offset commits, so some
+        // groups would be restored with outdated offsets, and the backup could not tell which groups. The test of
+        // `logIDs` excludes this topic, because only its partitions have no log ID.
         guard attempt == nil, logIDs[partition] != nil, hasWaited(since: since, now: now) else {
             throw error
         }
         guard fetch.offset == tracker.progress.position else {
-            // The failed fetch did not request new records. It only checked that the leader still has the last batch
-            // that the backup has copied. Skip that check, and continue to copy the log. The backup skips the check in
-            // the same way when retention has deleted the batch.
+            // The failed fetch was only meant to verify that the leader still has the last backed-up batch. Give up
+            // that verification, and continue to copy new records. The backup does the same when retention has deleted
+            // that batch.
             trackers[partition]?.confirmedEpoch = fetch.leaderEpoch
             return
         }
@@ -217,8 +225,11 @@ extension BackupSession {
         trackers[partition]?.probes.search = search
     }
 
-    /// Records that the offsets in `gap` are skipped, and copies the batches that follow them. The backup stores empty
-    /// batches and abort markers in place of these offsets, so that the stored offsets of the log stay contiguous.
+    /// Skips the offsets in `gap`, and continues the backup with `records`, which follow the gap.
+    ///
+    /// The backup fills the gap with placeholder batches. First come abort markers for the open transactions, because
+    /// the real markers may be among the skipped records. Empty batches cover the remaining offsets, so that the stored
+    /// offsets stay contiguous.
     private mutating func skip(
         _ gap: Range<Offset>, in tracker: LogTracker, before records: SharedBytes
     ) throws(BackupError) {
@@ -230,8 +241,9 @@ extension BackupSession {
         guard let id = logIDs[partition],
             let read = try trackers[partition]?.read(SharedBytes(joining: replacement + [records]))
         else { return }
-        // Discard the record keys that the backup has sampled to detect data loss. The records in `gap` were not
-        // copied, and they may have overwritten or deleted any of these keys.
+        // The backup keeps a sample of record keys, and suspects data loss if one of these keys later disappears from
+        // the source. Discard the sample, because the skipped records in `gap` may have overwritten or deleted the
+        // sampled keys.
         state.keySamples[id] = nil
         store(read, of: partition, from: gap.lowerBound)
         var gaps = state.gaps[id] ?? []

@@ -6,9 +6,9 @@ package import Model
 ///
 /// The session works in *rounds*. Each round produces one restore point, and has two phases:
 ///
-/// 1. A *copy pass* lists the high watermarks of all logs, and fetches each log up to its high watermark.
-/// 2. An *attempt* reads all high watermarks several more times, fetches each log up to its last high watermark, and
-/// then searches for end offsets that split no transaction (a `ConsistentCut`).
+/// 1. The *copy pass* reads the high watermarks of all logs, and fetches each log up to its high watermark.
+/// 2. The *attempt* tries to find an end offset for each log, such that no transaction is split (a `ConsistentCut`). To
+/// do so, it reads all high watermarks several more times, and fetches each log up to the latest value.
 package struct BackupSession {
     /// The parameters of one partition in a Fetch request to the source cluster.
     package struct Fetch: Equatable, Sendable {
@@ -61,11 +61,11 @@ package struct BackupSession {
     static let checkpointInterval: Int64 = 64
     /// Kafka's default of `delete.retention.ms`.
     private static let defaultTombstoneRetention = Duration.hours(24)
-    /// If the backup is at least this far behind a compacted log, the backup assumes that it may have missed
-    /// tombstones.
+    /// The lag at which the backup assumes that it may have missed tombstones in a compacted log.
     ///
-    /// A lagging backup may not notice a temporary reduction of `delete.retention.ms`. Such a reduction lets compaction
-    /// remove tombstones before the backup has copied them.
+    /// This limit applies even if `delete.retention.ms` is much longer. Someone may have lowered that config
+    /// temporarily while the backup was lagging and did not read the configs. Compaction may then have removed
+    /// tombstones before the backup could copy them.
     private static let unobservedTimeMax = Duration.minutes(5)
 
     /// The manifest of the newest backup object, without its list of chunks. Until the first object exists, the
@@ -83,8 +83,9 @@ package struct BackupSession {
     /// The partitions that are left out of the next restore point, because they cannot be read.
     var leftOut: Set<TopicPartition> = []
     var attempt: Attempt?
-    /// The wall-clock time of the restore point that the next backup object will store, and the configured interval
-    /// between restore points. The value is nil if no restore point is waiting to be stored.
+    /// Describes the restore point that has been taken but not stored yet, or is nil if there is no such restore point.
+    /// `clockTime` is the wall-clock time of the restore point. `interval` is the configured time between restore
+    /// points.
     var pendingPoint: (clockTime: Timestamp, interval: Duration)?
     /// The most recent restore point, with which the backup compares the next restore point to detect lost records.
     ///
@@ -261,8 +262,12 @@ package struct BackupSession {
         return true
     }
 
-    /// Returns the next fetch for a partition, or nil if the partition needs no fetch. The fetch either copies records
-    /// up to `target`, checks for truncation, or examines the leader's log (see `LogProbes`).
+    /// Returns the next fetch for a partition, or nil if the partition needs no fetch. The fetch has one of three
+    /// purposes:
+    ///
+    /// - It copies records up to `target`.
+    /// - It checks whether the leader's log has been truncated.
+    /// - It tests whether the leader can serve a particular offset (see `LogProbes`).
     package func fetch(
         of partition: TopicPartition, upTo target: Offset, leaderEpoch: LeaderEpoch
     ) -> Fetch? {
@@ -358,9 +363,9 @@ package struct BackupSession {
             let read = try trackers[partition]?.read(records), let tracker = trackers[partition]
         else { return false }
         if read.hasGaps {
-            // The fetched offsets have gaps, so compaction may have removed a record in favor of a newer record with
-            // the same key. A restore point that ends before the newer record would lack both records. Therefore
-            // abandon the current attempt to take a restore point.
+            // Abandon the restore point that the backup is currently preparing, because the fetched records have offset
+            // gaps. Compaction may have removed a record because a newer record has the same key. If that newer record
+            // lies beyond the end of the restore point, a restore would lose the key completely.
             attempt?.isInvalid = true
             if mayHaveMissedTombstones(of: log, now: now), from > tracker.logStartOffset,
                 !tracker.isRepeatedCopy
@@ -391,8 +396,9 @@ package struct BackupSession {
             if settings.compactedTopics.contains(partition.topic) {
                 state.keySamples[id, default: KeySample()].add(read.batches)
             } else if settings.retention[partition.topic] == nil {
-                // The backup has not read the topic's configs yet, so the topic may be compacted. If the backup has a
-                // sample of the partition's most recent record keys, keep that sample up to date.
+                // The backup keeps a sample of recent record keys only for compacted topics. It has not read this
+                // topic's configs yet, so it does not know whether the topic is compacted. Until it knows, keep an
+                // existing sample up to date.
                 state.keySamples[id]?.add(read.batches)
             } else {
                 state.keySamples[id] = nil

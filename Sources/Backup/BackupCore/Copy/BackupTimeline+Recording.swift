@@ -2,8 +2,8 @@ internal import InternalRecords
 internal import Model
 
 extension BackupTimeline {
-    /// A period without a restore point never counts as an outage of the backup if the period is shorter than this
-    /// duration. This rule applies even if the configured interval between restore points is very short.
+    /// The minimum time without a restore point that can count as an outage of the backup. This minimum applies even if
+    /// restore points are configured to be much more frequent.
     static let pointDistanceMin = Duration.seconds(10)
     /// A period without a restore point counts as an outage of the backup if the period is longer than the configured
     /// interval multiplied by this factor.
@@ -63,11 +63,11 @@ extension BackupTimeline {
         do {
             configs = try old.state.settings.map(MetadataRecord.init(framed:)).topicConfigs
         } catch {
-            // The topic configs of the restore point `old` cannot be decoded, so continue without them. Ignoring the
-            // error is safe, because a restore from that point would report the damaged configs.
+            // Continue without the topic configs of the restore point `old`, because they cannot be decoded. Ignoring
+            // the error is safe: a restore from that point would report the damaged configs.
             //
-            // This method needs only each topic's retention time, which determines how long the backup reports lost
-            // records. Without the retention time, the backup reports them indefinitely.
+            // This method uses the configs only to set the expiry time of a warning about lost records, based on the
+            // topic's retention. Without the configs, the warning never expires.
             configs = [:]
         }
         var events: [Event] = []
@@ -137,14 +137,13 @@ extension BackupTimeline {
         }
     }
 
-    /// Merges repeated deletions of records into one event, so that they do not fill the `BackupTimeline`. A new event
-    /// is merged with the stored event of the same kind and topic. Removes the stored events that are replaced, and
-    /// returns the events to add.
+    /// Keeps repeated deletions of a topic's records from filling the `BackupTimeline`. Merges each of `events` with
+    /// the stored event of the same kind and topic, and returns the events that the caller must add. Removes the stored
+    /// events that the returned events replace.
     ///
-    /// - If regular retention has deleted the records, only the event with the larger number of deleted offsets is
-    ///   kept.
-    /// - If the records were deleted before their retention had expired, the numbers of deleted offsets are added up.
-    ///   Both events must belong to the same backup chain.
+    /// - Deletions by regular retention: only the event with more deleted offsets is kept.
+    /// - Deletions before the retention has expired: the numbers of deleted offsets are added up. Such events are
+    ///   merged only within one backup chain (a full backup and its increments).
     private mutating func mergeRepeatedDeletions(_ events: [Event], at time: Timestamp) -> [Event] {
         events.compactMap { event in
             let found = entries.first {
@@ -204,10 +203,10 @@ extension BackupTimeline {
 }
 
 extension BackupTimeline.Event {
-    /// Creates a `BackupTimeline` event that reports that the source cluster has lost records.
+    /// Creates an event that reports that the source cluster has lost records. The event's time range starts at the
+    /// oldest backup in `copies`, and ends at the restore point `new`.
     ///
-    /// - Parameter copies: The earlier backups of the affected partitions. The event's time range starts at the time of
-    ///   the oldest of these backups, and ends at the time of the restore point `new`.
+    /// - Parameter copies: The backups that were made of the affected partitions before the loss was detected.
     fileprivate init(
         _ kind: Kind, of copies: [EarlierCopy], from old: WrittenPoint, to new: WrittenPoint
     ) {

@@ -11,31 +11,33 @@ struct CopyComparison {
     /// The changes to the source cluster's logs that the backup has detected since the previous restore point, such as
     /// backed-up batches that the leaders have lost or compacted.
     struct Evidence {
-        /// The logs that the backup has copied again from the beginning for a reason other than truncation, such as
-        /// compaction. Only copies since the previous restore point are listed. Such a copy does not indicate that the
-        /// source cluster has lost records.
+        /// The logs that the backup has started to copy again from the beginning since the previous restore point, for
+        /// example because of compaction. These restarts do not mean that the source cluster has lost records. A
+        /// restart that was caused by a truncation of the source log is not listed.
         var repeatedLogs: Set<LogID> = []
-        /// The backed-up batches that the partition's leader no longer has, by partition. To find these batches, the
-        /// backup looks up the last batch of each earlier backup in the leader's log.
+        /// For each partition, the batches that are in the backup but that the partition's leader has lost. When the
+        /// backup copies a partition again, it detects a loss by checking whether the leader still has the last batch
+        /// of each earlier copy.
         var lostBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
-        /// The backed-up batches that the backup can no longer look up in the leader's log, because the leader has
-        /// compacted that log. The backup cannot tell whether the leader has lost these batches.
+        /// The backed-up batches for which the backup cannot tell whether the leader has lost them. The leader has
+        /// compacted its log, so a batch can be missing from that log without any data loss.
         var compactedBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
     }
 
-    /// The maximum number of earlier backups of a partition that can wait for a comparison.
+    /// The maximum number of earlier copies of a partition that the backup remembers for a later comparison.
     ///
-    /// When the backup copies a partition again, it compares the new copy with the earlier backups to detect lost
-    /// records. These comparisons must wait until the new copy is complete. If the limit is exceeded, only the oldest
-    /// backups are compared.
+    /// When the backup copies a partition again, it detects lost records by comparing the new copy with the earlier
+    /// copies. The backup must remember the earlier copies until the new copy is complete. If there are more earlier
+    /// copies than this limit, only the oldest copies are compared.
     private static let openCopiesMax = 16
 
-    /// The earlier backup copies that still have to be compared with a new copy of the same partition. The key is the
-    /// log ID of the new copy. The new copy is still incomplete, so the comparison waits for a later restore point.
+    /// The comparisons that must wait because the backup is still copying a partition again. The key is the log ID of
+    /// the new, incomplete copy. The value lists the earlier copies of that partition, which are compared with the new
+    /// copy once it is complete.
     private(set) var open: [LogID: [EarlierCopy]] = [:]
-    /// For each topic, the earlier backups that still contain records that the source cluster has lost. The list has
-    /// one entry for each affected partition. If a partition has several such backups, the entry is the backup that
-    /// covers the most offsets.
+    /// The earlier backup copies that contain records that the source cluster has since lost, grouped by topic. Each
+    /// affected partition contributes one copy. If several copies of a partition contain lost records, the copy with
+    /// the most offsets is chosen.
     private(set) var rewound: [Identifier: [EarlierCopy]] = [:]
 
     init(of new: WrittenPoint, after old: WrittenPoint?, _ evidence: Evidence) {
@@ -66,18 +68,20 @@ struct CopyComparison {
             isSameChain && later.id != earlier && !evidence.repeatedLogs.contains(earlier)
         let isUnread = new.state.unreadPartitions[partition] != nil
         let gaps = new.state.gaps(of: later.id, within: offsets)
-        // If a partition is shorter in the new restore point than in the old restore point, the partition may have lost
-        // records. There is an exception if the restore points belong to different backup chains (a chain is a full
-        // backup with its incremental backups). The old chain keeps running during the new chain's full backup, so the
-        // old chain can be slightly ahead. In that case, a shorter partition proves a loss only if the new chain
-        // started to copy the partition after the old chain's last restore point.
+        // If a partition is shorter in the new restore point than in the old restore point, records may have been lost.
+        // This conclusion is valid only if the new restore point's copy of the partition is really the later copy.
+        //
+        // That is always true within one backup chain (a full backup and its increments). Two chains overlap in time,
+        // however: the old chain keeps running during the new chain's full backup, and can be slightly ahead. For
+        // different chains, check that the new chain started to copy the partition after the old restore point was
+        // taken.
         let isLater = isSameChain || old.clockTime < later.log.startTime
         var (undecided, lost): ([EarlierCopy], EarlierCopy?) = ([], nil)
         for var copy in old.copies(of: earlier, replacedBy: later.id, inChain: new.chain) {
             if !hasDiverged, isUnread || copy.hasOffset(in: gaps) {
-                // Do not compare the offsets below the partition's log start offset in the new restore point. The
-                // source cluster has deleted those records, and the backup's event history (`BackupTimeline`) reports
-                // that deletion separately.
+                // Compare only the offsets that the partition still had at the new restore point. The source cluster
+                // has deleted the records below the log start offset. The backup reports that deletion separately, in
+                // its event history (`BackupTimeline`).
                 copy.offsets = copy.offsets.clamped(to: offsets.lowerBound..<Offset(.max))
                 let isContained =
                     isUnread

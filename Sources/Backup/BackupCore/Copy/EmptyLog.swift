@@ -1,17 +1,18 @@
 internal import Model
 
-/// The observation that a partition's leader has reported the high watermark 0, which means that the partition has
-/// never had a record (docs/design/backup.md).
+/// Evidence that a partition has never had a record: its leader has reported the high watermark 0
+/// (docs/design/backup.md).
 ///
-/// If such a partition goes offline, the backup cannot read the partition, but a restore does not require
-/// `--accept-loss`. The restore still prints a warning, because the leader may have accepted records after its last
-/// response to the backup.
+/// Normally, if a partition was offline during a backup, the user must pass `--accept-loss` to restore that backup. The
+/// flag is not needed for a partition that is known to be empty. The restore only prints a warning, because the leader
+/// may have accepted records after it last reported the high watermark.
 struct EmptyLog {
-    /// How long after the leader's last response the backup still assumes that an empty partition is empty. If the
-    /// backup finds the partition offline within this time, the partition still counts as empty. After this time it
-    /// does not, because it may have received records in the meantime.
+    /// The maximum time between a leader's report that a partition is empty and the backup's discovery that the
+    /// partition is offline. Within this limit, the backup assumes that the offline partition is still empty. Beyond
+    /// this limit, the backup assumes that the partition may have received records.
     ///
-    /// The limit leaves enough time for the broker's session to expire, and for the backup's requests to time out.
+    /// When a leader fails, the backup notices only after the broker's session has expired and the backup's requests
+    /// have timed out. The limit is long enough for both delays.
     static let unobservedTimeMax = Duration.minutes(1)
 
     /// The time at which the leader last reported the high watermark 0.

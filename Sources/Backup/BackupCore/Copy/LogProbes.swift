@@ -26,8 +26,8 @@ struct LogProbes {
     /// The pending fetches that test whether the leader still has a batch that was copied earlier, or can now serve
     /// offsets that were skipped as unreadable.
     var checks: [Check] = []
-    /// The number of empty fetch responses that the backup has received while retrying offsets that it had skipped as
-    /// unreadable. The count is reset whenever the backup plans a new round of `checks`.
+    /// The backup periodically fetches the offsets that it once skipped as unreadable. This property counts the empty
+    /// responses to these fetches. The count is reset whenever the backup rebuilds the `checks` list.
     var emptyResponseCount = 0
     /// The time at which the backup last checked whether the leader serves the skipped offsets again.
     var gapCheckTime: Timestamp?
@@ -39,8 +39,9 @@ struct LogProbes {
     var search: GapSearch?
 }
 
-/// The search for the end of a gap. A gap is a range of offsets that the leader cannot serve. The search doubles its
-/// distance from the start of the gap until a fetch succeeds, and then bisects the remaining range.
+/// The search for the first readable offset after a range of offsets that the leader cannot serve (a gap). The search
+/// fetches at 1, 2, 4, 8, ... offsets after the start of the gap, until a fetch succeeds. It then runs a binary search
+/// between the last failed offset and the successful offset.
 struct GapSearch {
     private let start: Offset
     private let end: Offset
@@ -69,9 +70,10 @@ struct GapSearch {
         if readable == offset { readable = nil }
     }
 
-    /// Records that a fetch at `offset` has succeeded. `baseOffset` is the base offset of the first returned batch.
-    /// Returns true if that batch directly follows the unreadable offsets, which completes the search for the next
-    /// readable offset.
+    /// Records that a fetch at `offset` has succeeded. Returns true if the first readable offset after the gap is now
+    /// known. That is the case if no untested offset remains between the last failed fetch and this fetch's data.
+    ///
+    /// - Parameter baseOffset: The base offset of the first batch that the fetch has returned.
     mutating func receiveBatch(_ baseOffset: Offset, fetchedAt offset: Offset) -> Bool {
         let first = min(baseOffset, offset)
         readable = first

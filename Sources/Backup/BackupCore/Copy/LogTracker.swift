@@ -52,8 +52,9 @@ package struct LogTracker {
     package var confirmedEpoch: LeaderEpoch?
     /// The offset of the last fetch, if that fetch failed with `OFFSET_OUT_OF_RANGE`.
     var outOfRangeOffset: Offset?
-    /// True while the log is being copied again for a reason other than truncation, for example because the previous
-    /// copy may have missed tombstones. The value becomes false when the new copy has caught up.
+    /// True while the backup copies this log again from the start, until the new copy has caught up. For example, the
+    /// backup starts over if compaction may have removed tombstones before they were copied. This flag is not set if
+    /// the backup starts over because the log was truncated.
     var isRepeatedCopy = false
     /// The time at which reads of this log began to fail, or nil if no read has failed. The value is reset to nil when
     /// the log is included in a restore point.
@@ -64,8 +65,9 @@ package struct LogTracker {
     /// The leader's last report that the log has never had a record, or nil if the log may have records.
     var emptyLog: EmptyLog?
     var probes = LogProbes()
-    /// The transactions whose commit or abort marker the tracker has read since the call of `holdChanges()`. The caller
-    /// needs these transactions to choose end offsets that split no transaction (`ConsistentCut`).
+    /// The transactions that have ended in the records that were read during the current attempt to take a restore
+    /// point. The backup needs these transactions to choose end offsets that split no transaction (`ConsistentCut`).
+    /// The attempt begins with a call of `holdChanges()`.
     private var endedTransactions: [TransactionPart] = []
     /// The non-transactional offset commits that were read since `holdChanges()`.
     private var heldCommits: [OffsetCommit] = []
@@ -100,16 +102,16 @@ package struct LogTracker {
     /// The number of committed group offsets that the tracker stores.
     package var groupOffsetCount: Int { commits.count }
 
-    /// The transactions of this log that a new restore point may or may not include. `ConsistentCut` makes that
-    /// decision. The list starts with the transactions that have ended since the call of `holdChanges()`, and continues
-    /// with the open transactions.
+    /// The transactions of this log for which `ConsistentCut` must decide whether they belong in the next restore
+    /// point. First come the transactions that have ended since the backup began to prepare that restore point
+    /// (`holdChanges()`). The open transactions follow.
     package var transactions: [TransactionPart] { endedTransactions + progress.openTransactions }
 
-    /// Returns the next fetch to send to the leader.
+    /// Returns the next fetch to send to the leader. A fetch normally starts after the last copied batch.
     ///
-    /// In each new leader epoch, the backup first fetches its last copied batch again, to confirm that the leader still
-    /// has that batch. The backup skips this step if the leader's log ends before the end of that batch. The fetch then
-    /// starts after the last copied batch, and the response shows whether the leader has lost records.
+    /// The first fetch in a new leader epoch instead requests the last copied batch again, to confirm that the leader
+    /// still has that batch. If the leader's log is too short to contain the batch, the backup sends a normal fetch.
+    /// The response to that normal fetch shows whether the leader has lost records.
     package func nextFetch(leaderEnd: Offset, leaderEpoch: LeaderEpoch) -> BackupSession.Fetch {
         let repeated = progress.position <= leaderEnd ? comparisonOffset(in: leaderEpoch) : nil
         return BackupSession.Fetch(
@@ -117,9 +119,9 @@ package struct LogTracker {
             lastFetchedEpoch: progress.lastEpoch, leaderEpoch: leaderEpoch)
     }
 
-    /// Returns the offset range that has been copied so far. The result also lists an abort marker for each transaction
-    /// that is still open at the end of the range. If the backup currently cannot read the log, a new restore point
-    /// uses this result.
+    /// Returns the offset range that has been copied so far, with an abort marker for each transaction that is still
+    /// open at the end of the range. If the backup cannot read the partition while it takes a restore point, the
+    /// restore point contains this range of the partition.
     func cutOfCopiedBatches(leaderEpoch: LeaderEpoch) -> LogCut {
         LogCut(
             offsets: logStartOffset..<max(logStartOffset, progress.position),
@@ -129,18 +131,18 @@ package struct LogTracker {
             })
     }
 
-    /// Makes the tracker keep new offset commits and newly ended transactions in separate lists, until
-    /// `releaseChanges()` is called.
+    /// Starts to hold back changes until `releaseChanges()` is called. During this time, the tracker collects new
+    /// offset commits and newly ended transactions, but does not apply them to its group offsets.
     ///
-    /// Call this method before a search for end offsets that split no transaction (`ConsistentCut`). The search may
-    /// choose end offsets that exclude some of the new commits and transactions.
+    /// Call this method before choosing the end offsets of a restore point (`ConsistentCut`). Some of the new commits
+    /// and transactions may lie beyond the chosen offsets, and the restore point must exclude them.
     package mutating func holdChanges() { isHolding = true }
 
-    /// Stops holding back offset commits and ended transactions (see `holdChanges()`). Applies the held offset commits,
-    /// and forgets the held transactions.
+    /// Ends the period that `holdChanges()` has started, in which the tracker keeps new offset commits and newly ended
+    /// transactions in separate lists. Merges the offset commits into the stored group offsets, and clears both lists.
     ///
-    /// The held transactions are no longer needed. A later search for end offsets (`ConsistentCut`) can only choose
-    /// offsets that lie after all held commits and transactions.
+    /// The lists let a restore point (`ConsistentCut`) exclude some of these commits and transactions. They are no
+    /// longer needed, because every later restore point ends after all of them.
     package mutating func releaseChanges() {
         isHolding = false
         Self.merge(

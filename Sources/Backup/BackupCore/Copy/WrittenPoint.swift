@@ -8,9 +8,9 @@ package struct WrittenPoint: Sendable {
     let clockTime: Timestamp
     let state: BackupState
 
-    /// Creates the restore point that a backup object holds.
+    /// Creates the description of a restore point that was written to the backup's storage.
     ///
-    /// - Parameter manifest: The manifest of the backup object. The object must have a restore point.
+    /// - Parameter manifest: The manifest of the stored object that contains the restore point.
     /// - Parameter state: The state of the backup after that object was written.
     package init(_ manifest: ObjectManifest, _ state: BackupState) {
         chain = manifest.name.chain
@@ -19,18 +19,19 @@ package struct WrittenPoint: Sendable {
         self.state = state
     }
 
-    /// The numbers of the older backup chains that must not be deleted. These chains have records that this restore
-    /// point lacks, because the backup could not read these records from the cluster.
+    /// The numbers of the older backup chains that must not be deleted. A chain is a full backup and its increments.
+    ///
+    /// This restore point lacks the records that the backup could not read from the cluster. These older chains still
+    /// contain such records.
     package var neededChains: Set<Int64> {
         Set(state.unreadPartitions.values.filter { !$0.wasEmpty }.map(\.lastReadChain))
             .union(state.earlierCopies.values.joined().map(\.chain))
     }
 
-    /// Describes the backups of one partition, oldest first.
+    /// Returns the descriptions of a partition's backed-up copies, oldest first.
     ///
-    /// The last element is the partition's backup in this restore point. The other elements are older backups of the
-    /// partition. They still have to be compared with this restore point, to detect records that the source cluster has
-    /// lost.
+    /// The last element describes the copy in this restore point. Any elements before it describe older copies that the
+    /// backup has not yet compared with that copy. The comparison detects records that the source cluster has lost.
     func copies(of id: LogID) -> [EarlierCopy] {
         let own = state.cuts[id].map {
             EarlierCopy(
@@ -41,12 +42,11 @@ package struct WrittenPoint: Sendable {
         return (state.earlierCopies[id] ?? []) + (own.map { [$0] } ?? [])
     }
 
-    /// Returns the backed-up copies of a partition's log that must be compared with the next restore point to detect
-    /// lost records.
+    /// Returns the backups of one partition that must be compared with the next restore point to detect lost records.
     ///
-    /// The result normally includes the copy in this restore point. That copy needs no comparison, and is omitted, if
-    /// the next restore point only appends records to it. This is the case if both restore points have the same log ID
-    /// and belong to the same backup chain.
+    /// The result has the older backups that are still waiting for a comparison, followed by the backup in this restore
+    /// point. If both restore points have the same log ID and the same backup chain, the next restore point only
+    /// appends records. The backup in this restore point then needs no comparison and is left out.
     ///
     /// - Parameters:
     ///   - id: The ID of the partition's backed-up log in this restore point. The ID changes whenever the partition is
@@ -57,8 +57,8 @@ package struct WrittenPoint: Sendable {
         chain == next && id == successor ? state.earlierCopies[id] ?? [] : copies(of: id)
     }
 
-    /// Returns, for each partition, the backed-up log that covers the most offsets. The candidates are the partition's
-    /// log in this restore point, and older backups of that log that still have to be compared with it.
+    /// Returns, for each partition, the backup of that partition that covers the most offsets. This method chooses
+    /// among the backups that `copies(of:)` returns, which can include backups from older restore points.
     func largestCopies(of partitions: [RestorePoint.Partition]) -> [EarlierCopy] {
         partitions.compactMap { copies(of: $0.id).max { $0.offsetCount < $1.offsetCount } }
     }

@@ -1,36 +1,36 @@
 package import Model
 
-/// The search for a consistent cut through all logs. A cut is an end offset for each log. The cut is consistent if it
-/// contains each transaction either in all partitions or in no partition. docs/design/backup.md has the proof of the
+/// Computes a consistent cut through all logs. A *cut* is an end offset for each log. A cut is consistent if each
+/// transaction is either completely below these offsets or left out. docs/design/backup.md has the proof of the
 /// algorithm.
 ///
-/// The algorithm uses three terms:
+/// The input consists of several rounds of high watermarks for all logs. The rounds do not overlap in time. Between
+/// consecutive rounds, the backup asks the transaction coordinators for which producers they are writing no transaction
+/// markers. The answers help to tell a producer's transactions apart.
 ///
-/// - A *reading* is one round of requests for the high watermarks of all logs. Readings do not overlap in time.
-/// - A producer has *no pending markers* if its transaction coordinator is not writing transaction markers for it. The
-///   backup requests this state from the coordinators between consecutive readings.
-/// - A *part* of a transaction (`TransactionPart`) consists of the batches that the transaction wrote to one partition.
+/// A *part* of a transaction (`TransactionPart`) consists of the batches that the transaction wrote to one partition.
+/// The algorithm starts with the first round's high watermarks as the end offsets. It then adds parts to the cut and
+/// raises the end offsets, until these rules hold:
 ///
-/// The cut starts at the high watermarks of the first reading. The search then selects the parts that the cut must
-/// include, and raises the end offsets, until these rules hold:
+/// 1. The cut includes each part whose commit marker is below the end offset of its log.
+/// 2. If the cut includes a part, it also includes the same producer's other committed parts, except for those that
+/// provably belong to a later transaction.
+/// 3. If an included part commits a consumer group's offset, the cut also includes the consumed partition's records and
+/// transactions below that offset.
+/// 4. All batches of an included part are below the end offset of its log.
 ///
-/// 1. If the commit marker of a part is below the cut's end offset, the part is included.
-/// 2. If a part is included, every other committed part of the same producer is included too, unless that other part
-/// provably belongs to a later transaction.
-/// 3. If an included part commits group offsets, the records and transactions before these offsets are included too.
-/// 4. All batches of an included part are below the cut's end offset.
-///
-/// Transaction markers do not identify their transaction, so rule 2 may include more parts than are necessary.
+/// Rule 2 can include more parts than necessary, because a transaction marker identifies only the producer and not the
+/// transaction.
 package struct ConsistentCut {
-    /// The high watermarks and the transactions of one log. `ConsistentCut` uses them to choose end offsets that split
-    /// no transaction.
+    /// The input that `ConsistentCut` needs about one log in order to choose end offsets that split no transaction.
     ///
-    /// `transactions` contains every transaction that is still open at the offset up to which the log has been copied.
-    /// It also contains every transaction that has ended since the caller began to read the high watermarks.
+    /// The caller reads the log's high watermark several times, and copies the log up to the last value read.
+    /// `transactions` must contain the transactions that are still open at the end of that copy, and the transactions
+    /// that have ended since the first of these reads.
     package struct Log {
         let partition: TopicPartition
-        /// Successive values of this log's high watermark, oldest first. To choose the end offsets, the caller reads
-        /// the high watermarks of all logs several times. The caller has copied this log up to the last value.
+        /// The values that the caller has seen when it repeatedly read this log's high watermark, oldest first. The
+        /// caller has copied the log up to the last value.
         let highWatermarks: [Offset]
         let transactions: [TransactionPart]
 
@@ -65,9 +65,9 @@ package struct ConsistentCut {
     /// The end offset (exclusive) of the cut in each log.
     package private(set) var ends: [Offset]
     private let logs: [Log]
-    /// The results of querying the transaction coordinators, with one set for each round of queries. A set contains the
-    /// producers for which the coordinator was not writing commit or abort markers at that time. Each round of queries
-    /// runs between two reads of the high watermarks.
+    /// The results of the queries to the transaction coordinators. The caller runs one round of queries between every
+    /// two reads of the high watermarks, and each round produces one set. A producer is in the set if its coordinator
+    /// reported that it was not writing commit or abort markers for that producer.
     private let producersWithoutPendingMarkers: [Set<ProducerID>]
     private var partsByProducer: [ProducerID: [PartIndex]] = [:]
     private var logsByPartition: [TopicPartition: Int] = [:]
@@ -79,11 +79,11 @@ package struct ConsistentCut {
 
     /// Computes an end offset for each log, so that each transaction is either complete or absent.
     ///
-    /// The caller must have read the high watermarks at least twice. Between every two reads, it must have queried the
-    /// transaction coordinators.
+    /// The caller must have read the high watermarks at least twice. After each read except the last, it must have
+    /// asked the transaction coordinators which transaction markers they were writing.
     ///
-    /// - Parameter producersWithoutPendingMarkers: One set of producers for each round of coordinator queries. A
-    ///   producer is in the set if no commit or abort marker was being written for that producer.
+    /// - Parameter producersWithoutPendingMarkers: For each of these rounds of queries, the producers for which no
+    ///   coordinator was writing a commit or abort marker.
     package init(of logs: [Log], producersWithoutPendingMarkers: [Set<ProducerID>])
         throws(Undecided)
     {
@@ -98,9 +98,9 @@ package struct ConsistentCut {
             }
         }
         for log in logs.indices { extend(log, to: logs[log].highWatermarks[0]) }
-        // Each log now ends at the oldest value in its `highWatermarks`. When these values were read, a transaction may
-        // have had its commit marker in only some of its partitions. To avoid splitting such a transaction, raise the
-        // end offsets so that they include all batches that may belong to the transaction.
+        // Each log now ends at the high watermark that was read first. At the time of that read, a coordinator may have
+        // been in the middle of writing a transaction's commit markers. These end offsets could split such a
+        // transaction. Raise them until they include every batch that may belong to the transaction.
         for producer in partsByProducer.keys.sorted() {
             for index in partsByProducer[producer] ?? [] where !isLater(index, thanMarkerIn: 0) {
                 try require(index)
@@ -115,8 +115,8 @@ package struct ConsistentCut {
             .map { logs[log].transactions[$0] }
     }
 
-    /// Returns the commit and abort markers that a restore must append to a log. The result has one marker for each
-    /// transaction that is still open at the end offset that was chosen for the log.
+    /// Returns the commit and abort markers that a restore must append to a log. The restored log ends at the offset
+    /// `ends[log]`. Each transaction that is still open at that offset gets one marker.
     func markers(of log: Int) -> [LogCut.Marker] {
         logs[log].transactions.enumerated().compactMap { index, part in
             guard part.offsets.lowerBound < ends[log], part.markerOffset ?? ends[log] >= ends[log]
@@ -134,11 +134,12 @@ package struct ConsistentCut {
     private mutating func applyRules(to index: PartIndex) throws(Undecided) {
         let part = self[index]
         let reading = logs[index.log].firstReading(above: part.markerOffset)
-        // The backup reads the high watermarks of all logs in several rounds. `reading` is the index of the first round
+        // The backup reads the high watermarks of all logs repeatedly, in numbered rounds. `reading` is the first round
         // in which this log's high watermark was above the transaction's commit marker.
         //
-        // That round may have read the other logs too early to cover all batches of the transaction. Only the next
-        // round is certain to cover all batches, so throw if the next round has not happened yet.
+        // A round does not read all logs at the same instant. In round `reading`, another log's high watermark may
+        // still have been below some batches of the transaction. Only the next round is certain to be above all these
+        // batches, so throw if that round has not happened yet.
         guard reading < producersWithoutPendingMarkers.count else { throw undecided(index) }
         extend(index.log, to: part.offsets.upperBound)
         for other in partsByProducer[part.producerID] ?? [] where !included.contains(other) {
@@ -155,35 +156,36 @@ package struct ConsistentCut {
         }
     }
 
-    /// Returns true if the batches at `index` certainly belong to a later transaction than a reference transaction of
-    /// the same producer. The parameter `reading` describes the reference transaction.
+    /// Returns true if the batches at `index` certainly belong to a later transaction than the caller's transaction.
+    /// Both transactions are from the same producer.
     ///
-    /// - Parameter reading: The index of a round in which the backup read the high watermarks of all logs. In that
-    ///   round, a marker of the reference transaction (the caller's transaction) was already below the high watermark.
+    /// - Parameter reading: Tells when the caller's transaction ended. The high watermarks of all logs are read
+    ///   repeatedly, in numbered rounds. `reading` is the number of a round in which a commit or abort marker of the
+    ///   caller's transaction was already below the high watermark.
     private func isLater(_ index: PartIndex, thanMarkerIn reading: Int) -> Bool {
         let (log, part) = (logs[index.log], self[index])
-        // In round `reading`, a marker of the reference transaction was already below the high watermark. A coordinator
-        // writes markers only after all batches of the transaction are below the high watermarks. All these batches
-        // were therefore below the high watermarks in round `reading + 1`. If a batch was not yet below the high
-        // watermark in round `reading + 1`, the batch belongs to a later transaction.
+        // The high watermarks of all logs are read in rounds. Round `reading` saw a marker of the caller's transaction.
+        // A coordinator writes markers only after all batches of the transaction are below the high watermarks. The
+        // next round started after that marker was written, so it saw all batches of the caller's transaction. If the
+        // first batch of `part` appears only in an even later round, `part` belongs to a later transaction.
         if log.firstReading(above: part.offsets.lowerBound) > reading + 1 { return true }
-        // By round `reading`, the coordinator had started to write the markers of the reference transaction. Find the
-        // first later query at which the coordinator was writing no markers for this producer. At that time, all
-        // markers of the reference transaction had been written, so they are below the high watermarks of the next
-        // round. If the marker of `part` is not below the high watermark of that next round, `part` belongs to a later
-        // transaction.
+        // Next, compare the commit markers. The backup queries the coordinators after each round of reading the high
+        // watermarks. In round `reading`, the coordinator had already written a marker of the caller's transaction.
+        // `next` is the first round, from `reading` on, after which the coordinator had no markers left to write for
+        // this producer. Round `next + 1` therefore saw all markers of the caller's transaction. If the marker of
+        // `part` appears only in an even later round, `part` belongs to a later transaction.
         let next = (reading..<producersWithoutPendingMarkers.count).first {
             producersWithoutPendingMarkers[$0].contains(part.producerID)
         }
         return next.map { log.firstReading(above: part.markerOffset) > $0 + 1 } ?? false
     }
 
-    /// Raises the end offset that was chosen for an input partition of a transactional application. The backup or
-    /// mirror then includes the records that the application has consumed.
+    /// Includes the records that a transactional application has consumed from the partition `log`. To do so, this
+    /// method raises the offset at which the backup or mirror ends that partition.
     ///
     /// - Parameter offset: The consumer offset that the application has committed.
-    /// - Parameter reading: An index into the partition's `highWatermarks`. The application cannot have consumed beyond
-    ///   the high watermark at this index, so this method raises the end offset at most to that high watermark.
+    /// - Parameter reading: The index of an entry in the partition's `highWatermarks`. The application cannot have
+    ///   consumed beyond that high watermark, so the end offset is raised no further.
     private mutating func includeInput(of log: Int, before offset: Offset, visibleIn reading: Int) {
         let end = min(offset, logs[log].highWatermarks[reading])
         extend(log, to: end)
@@ -204,11 +206,11 @@ package struct ConsistentCut {
         }
     }
 
-    /// Includes one transaction's batches in one partition in the result, if the transaction was committed. `index`
-    /// identifies the batches.
+    /// Adds the transaction part at `index` to the parts that the backup must include, if the transaction was
+    /// committed. A part consists of the batches that a transaction wrote to one partition.
     ///
-    /// Call this method if the result may already include the same transaction in another partition, because the result
-    /// must not split a transaction. Throws if the batches have no commit or abort marker yet.
+    /// Call this method if the backup may already include another part of the same transaction, because the backup must
+    /// not split a transaction. Throws if the part has no commit or abort marker yet.
     private mutating func require(_ index: PartIndex) throws(Undecided) {
         guard self[index].markerOffset != nil else { throw undecided(index) }
         includeIfCommitted(index)

@@ -13,8 +13,8 @@ package struct HighWatermarkReadings {
 
     /// The high watermarks that have been read for each partition, oldest first.
     private var highWatermarks: [TopicPartition: [Offset]] = [:]
-    /// One set of producers for each interval between two consecutive readings of the high watermarks. A producer is in
-    /// the set if no commit or abort marker was being written for that producer in the interval.
+    /// The producers for which the transaction coordinators were not writing any commit or abort marker. The caller
+    /// queries these producers between two reads of the high watermarks, and each query adds one set.
     private var producersWithoutPendingMarkers: [Set<ProducerID>] = []
 
     package init() {}

@@ -174,8 +174,11 @@ extension BatchFingerprint: BackupCodable {
     }
 }
 
-/// The encoding of a `TransactionPart` omits the transaction marker and the offset commits. The backup needs neither,
-/// because it stores only transactions that are still open, and only for partitions outside `__consumer_offsets`.
+/// The encoding of a `TransactionPart` omits two fields that the backup does not need:
+///
+/// - The transaction marker. The backup stores only open transactions, which have no marker yet.
+/// - The offset commits. They occur only in `__consumer_offsets`, and the backup stores no `TransactionPart` for that
+///   topic.
 extension TransactionPart: BackupCodable {
     init(from reader: inout ByteReader) throws(DecodeError) {
         self.init(

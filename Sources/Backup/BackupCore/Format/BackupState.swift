@@ -46,8 +46,9 @@ package struct BackupState: Equatable, Sendable {
     /// For each log, the offset ranges that the backup has skipped because the leader could not serve them. The backup
     /// fills these ranges with empty batches and abort markers, so that the stored offsets stay contiguous.
     var gaps: [LogID: [Range<Offset>]] = [:]
-    /// For each log, the copies of the same partition in earlier restore points that still have to be compared with the
-    /// current copy. The backup compares the copies to detect records that the source cluster has lost.
+    /// For each log, descriptions of older backups of the same partition. The backup compares each older backup with
+    /// the current backup of the partition, to detect records that the source cluster has lost. An entry is kept until
+    /// that comparison is done.
     var earlierCopies: [LogID: [EarlierCopy]] = [:]
     /// A sample of the most recently written record keys of each compacted log. If the backup copies the partition
     /// again and a sampled key is missing, the source cluster may have lost records.

@@ -1,11 +1,11 @@
 internal import Bytes
 internal import Model
 
-/// The description of a partition's copy in an earlier restore point (docs/design/backup.md).
+/// A description of an earlier backup copy of a partition (docs/design/backup.md).
 ///
-/// Each new backup chain copies every partition again, and a running chain can also copy one partition again. The
-/// backup compares the new copy with the earlier copy to detect lost records. Until that comparison, the backup keeps
-/// this description, and does not delete the chain that has the earlier copy.
+/// The backup copies a partition again whenever it starts a new chain (a full backup followed by increments), and
+/// sometimes also within a chain. It then compares the new copy with the earlier copy to detect lost records. Until
+/// that comparison is done, the backup keeps both this description and the chain that contains the earlier copy.
 struct EarlierCopy: Equatable, Sendable {
     let chain: Int64
     /// The time of the last restore point that contains this copy of the partition.

@@ -2,13 +2,15 @@ internal import Bytes
 internal import Model
 internal import Records
 
-/// The most recently written record keys of a compacted partition. The backup uses these keys to detect that the
-/// partition has returned to an earlier state in the source cluster (docs/design/backup.md). The usual check, whether
-/// the leader still has the last backed-up batch, does not work if compaction has removed that batch.
+/// A sample of the most recently written record keys of a compacted partition (docs/design/backup.md). The backup uses
+/// the sample to detect that the source cluster has lost the partition's newest records.
 ///
-/// Compaction removes a committed value only if a later record has the same key. When the backup copies the partition
-/// again, the new copy must therefore have each sampled key at the sampled offset or at a later offset. The exception
-/// is a key that was deleted by a tombstone that has since expired.
+/// The backup normally detects such a loss by checking that the leader still has the last backed-up batch. In a
+/// compacted partition, however, compaction may have removed that batch.
+///
+/// Compaction always keeps the newest committed record of each key. When the backup copies the partition again, it
+/// therefore expects to find each sampled key at the same offset as before, or at a later offset. A key can be absent
+/// without data loss only if a tombstone has deleted the key and has since expired.
 struct KeySample: Equatable, Sendable {
     /// A sampled record key, with the offset of the newest copied record that has this key. Tombstones are not sampled.
     struct Entry: Equatable, Sendable {
@@ -17,11 +19,12 @@ struct KeySample: Equatable, Sendable {
         /// The producer ID of the sampled record while the record's transaction is open. The value is `.none` if the
         /// record is not part of an open transaction.
         var openProducer = ProducerID.none
-        /// True if the backup has found an older record with this key, below `offset`, while it copied the partition
-        /// again from the beginning.
+        /// True if the backup, while copying the partition again from the beginning, has found a record with this key
+        /// below `offset`.
         ///
-        /// A tombstone for the key would have removed the older record too. If the older record exists but the record
-        /// at `offset` is missing, the source cluster has therefore lost data.
+        /// This flag distinguishes a deleted key from lost data when the record at `offset` is missing. If a tombstone
+        /// had deleted the key, compaction would have removed the older record too. So if the older record still
+        /// exists, the source cluster has lost the record at `offset`.
         var hasOlderRecord = false
     }
 
@@ -30,21 +33,23 @@ struct KeySample: Equatable, Sendable {
     /// The keys of the newest records that the backup has copied from the partition, in offset order. The list starts
     /// empty whenever the backup copies the partition again from the beginning.
     private(set) var newest: [Entry] = []
-    /// The record keys that were sampled from an earlier backup copy of the partition, and that the current copy has
-    /// not found yet. A key counts as found once the backup copies a record with that key at or after the offset at
-    /// which the key was sampled.
+    /// The keys that the backup still expects to see while it copies the partition again. Each entry has the key and
+    /// the offset of a record in an earlier copy. The backup removes the entry when it copies a record with the same
+    /// key at that offset or at a higher offset.
     private(set) var expected: [Entry] = []
-    /// The time at which the backup last reached the end of the log before it began to copy the partition again from
-    /// the start. If the copying restarts once more while `expected` still has keys, this time does not change.
+    /// The time at which an earlier backup copy of the partition last reached the end of the log. The keys in
+    /// `expected` were sampled from that copy. If the keys come from several earlier copies, this is the time of the
+    /// oldest copy.
     private var expectedSince = Timestamp.none
 
     init() {}
 
-    /// Creates a new sample of record keys when the backup starts to copy a partition again from the beginning. The
-    /// backup expects the new copy to contain the keys in `earlier`, except for keys from transactions that were still
-    /// open.
+    /// Creates the key sample for a partition that the backup is about to copy again from the beginning.
     ///
-    /// - Parameter earlier: The keys that were sampled from the previous copy.
+    /// The keys that were sampled from the previous copy should appear in the new copy too, so this initializer stores
+    /// them in `expected`. It omits the keys from transactions that were still open.
+    ///
+    /// - Parameter earlier: The key sample of the previous copy.
     /// - Parameter readTime: The time at which the previous copy last reached the end of the log.
     init(replacing earlier: KeySample, readTime: Timestamp) {
         let committed = earlier.newest.filter { $0.openProducer == .none }
@@ -58,8 +63,9 @@ struct KeySample: Equatable, Sendable {
         do throws(RecordBatchError) {
             while let batch = try sequence.next() { try add(batch) }
         } catch {
-            // The backup copies a batch even if its records cannot be decoded. These records may have replaced or
-            // deleted any sampled key. Discard the sample, because a missing key would no longer prove a data loss.
+            // The records of a batch cannot be decoded, but the backup still copies the batch. One of these records
+            // could be a tombstone or a newer value for a key in the sample. If that key later disappeared from the
+            // partition, the backup could wrongly report a data loss. Discard the sample to prevent such a report.
             self = KeySample()
         }
     }
@@ -95,11 +101,13 @@ struct KeySample: Equatable, Sendable {
         return hash.value
     }
 
-    /// Returns true if the source cluster's partition was rolled back to an earlier state.
+    /// Returns true if the partition in the source cluster was rolled back to an earlier state.
     ///
-    /// The backup detects a rollback when it copies the partition again. The new copy then lacks a sampled record of
-    /// the earlier copy, although neither compaction nor retention can have removed that record. Call this method only
-    /// after the new copy has reached the end of the log.
+    /// The backup remembers the keys of a few records that it has copied (`expected`). If it later copies the partition
+    /// again, it looks for these records in the new copy. A missing record proves a rollback if neither compaction nor
+    /// retention can explain its absence.
+    ///
+    /// Call this method only after the new copy has reached the end of the log.
     func revealsRewind(logStart: Offset, tombstoneRetention: Duration, now: Timestamp) -> Bool {
         let mayHaveExpiredTombstones =
             now < expectedSince || now - expectedSince >= tombstoneRetention
@@ -108,9 +116,9 @@ struct KeySample: Equatable, Sendable {
         }
     }
 
-    /// Clears `expected`, which is a sample of record keys from an earlier backup of the partition. The backup looks
-    /// for these keys when it copies the partition again. Call this method only after `revealsRewind` has checked
-    /// whether any of these keys is missing.
+    /// Ends the comparison of the partition's new backup copy with its earlier copy, and discards the record keys that
+    /// were sampled from the earlier copy (`expected`). Call `revealsRewind` first, because that method needs these
+    /// keys to detect lost records.
     mutating func endComparison() { (expected, expectedSince) = ([], .none) }
 }
 

@@ -65,8 +65,8 @@ extension ObjectName {
         "\(Self.endPointerPrefix)\(Self.padded(chain, Self.chainWidth))-"
     }
 
-    /// The key of the end pointer for this backup object. An end pointer is a separate, small object in the object
-    /// store. Its key names the backup object that contains the newest restore point of a backup chain.
+    /// The key of the end pointer that refers to this backup object. An end pointer is a small, separate object in the
+    /// object store. It records which object of a backup chain contains the newest restore point.
     package var endPointerKey: String {
         endPointerPrefixOfChain + Self.padded(sequence, Self.sequenceWidth)
     }

@@ -71,8 +71,8 @@ package struct RestorePoint: Sendable {
 }
 
 extension BackupState {
-    /// The partitions of each topic, in ascending order. Use this property only on the `BackupState` of a restore
-    /// point, which is a point in time to which the backup can be restored.
+    /// The partitions of each topic, sorted by partition number. The value is valid only if this `BackupState`
+    /// describes a restore point (a point in time to which the backup can be restored).
     var partitionsByTopic: [Identifier: [RestorePoint.Partition]] {
         let partitions = logs.sorted { $0.value.partition < $1.value.partition }.compactMap {
             id, log in

@@ -46,9 +46,9 @@ struct RetentionSummary: Equatable, Sendable {
         let position: Int64
     }
 
-    /// Determines how far apart the sampled batches are. The target distance is the number of offsets in the log
-    /// divided by this value. Some samples can be closer together than the target. Even so, a summary always has fewer
-    /// than 20 samples.
+    /// Determines how many of the log's batches are recorded in `samples`. The target distance between two samples is
+    /// the log's length in offsets divided by this value. The actual distance varies, but `samples` always has fewer
+    /// than 20 entries.
     private static let spacingDivisor: Int64 = 8
 
     /// The sampled batches in offset order. Only the first sampled batch can be below the log start offset.
@@ -77,8 +77,8 @@ struct RetentionSummary: Equatable, Sendable {
 
     /// Updates the summary with the log's start offset and the topic's current retention limits.
     ///
-    /// Removes the entries of `samples` that precede the last entry at or below `logStart`. Raises the stored
-    /// `retention.ms` and `retention.bytes` if the current limits are higher, but never lowers them.
+    /// Of the sampled batches that start at or below `logStart`, the summary keeps only the last batch. For
+    /// `retention.ms` and `retention.bytes`, the summary keeps the highest values that it has seen.
     mutating func update(logStart: Offset, limits current: RetentionLimits?) {
         samples.removeFirst(samples.lastIndex { $0.baseOffset <= logStart } ?? 0)
         guard var raised = current else { return }
@@ -86,13 +86,14 @@ struct RetentionSummary: Equatable, Sendable {
         limits = raised
     }
 
-    /// Checks whether the records below `logStart` were deleted too early. Returns the time until which regular
-    /// retention would have kept these records, or nil if regular retention may have deleted all of them by `now`.
+    /// Checks whether the records below `logStart` were deleted earlier than the retention settings allow.
     ///
-    /// The checks of time and size allow a margin. The clock of the broker can differ from the clock of the backup, and
-    /// `retention.bytes` also counts the records that are not committed yet.
+    /// The check tolerates some deviation from `retention.ms`, because the clocks of the broker and the backup can
+    /// differ. It also tolerates some deviation from `retention.bytes`, because that limit counts uncommitted records
+    /// too.
     ///
     /// - Parameter remainingBytes: An upper bound for the size of the log between `logStart` and the log's end.
+    /// - Returns: The time until which the records should have been kept, or nil if retention can explain the deletion.
     func expiry(ofRecordsBelow logStart: Offset, remainingBytes: Int64, now: Timestamp)
         -> Timestamp?
     {
@@ -103,8 +104,9 @@ struct RetentionSummary: Equatable, Sendable {
         guard limits.expiry(ofRecordAt: newest).rawValue > now.rawValue + tolerance else {
             return nil
         }
-        // `newest` comes from only a few sampled batches, so some deleted records may be newer than `newest`. Such a
-        // record may have been written just now. Therefore compute the expiry from `now`, unless `newest` is later.
+        // The records were deleted too early. Estimate until when the newest of them should have been kept. Its exact
+        // timestamp is unknown, because `newest` covers only a few sampled batches. Assume the worst case, in which the
+        // record was written just now, or at `newest` if that time is later.
         return limits.expiry(ofRecordAt: max(newest, now))
     }
 }

@@ -11,8 +11,8 @@ package enum SchemaIDs {
     /// The amount by which a restore advances the schema ID counter of each schema registry context. The restored
     /// registry then does not reuse the IDs that the source cluster assigned after the restore point.
     static let increase: Int64 = 100_000
-    /// The highest schema ID that the backup tracks, and the highest value to which a restore advances the schema
-    /// registry's ID counter. The backup ignores higher IDs in the registry's topic.
+    /// The upper limit for schema IDs. The backup ignores higher IDs when it looks for the highest ID in the schema
+    /// registry's topic. A restore never advances the registry's ID counter beyond this limit.
     private static let counterMax = Int64(Int32.max) - (1 << 27)
     private static let contextsMax = 10_000
     private static let defaultContext = "."
@@ -42,7 +42,8 @@ package enum SchemaIDs {
 
 extension RestorePoint {
     /// The records that a restore appends to the schema registry's topic, so that the registry does not reuse the
-    /// schema IDs that were assigned after the restore point. Each record raises the ID counter of one context.
+    /// schema IDs that were assigned after the restore point. The registry has a separate ID counter for each schema
+    /// context (a namespace of schemas), and each record raises one of these counters.
     package var schemaIDReservations: [(key: SharedBytes, value: SharedBytes)] {
         SchemaIDs.reservations(after: state.highestSchemaIDs)
     }

@@ -18,11 +18,11 @@ package struct OffsetCoverage: Sendable {
 
     package init() {}
 
-    /// Returns the sequence number of the last checkpoint before the backup object with the number `sequence`. A
-    /// checkpoint is a backup object that stores the whole `BackupState`.
+    /// Returns the sequence number of the last checkpoint before the backup object number `sequence`. A checkpoint is a
+    /// backup object that stores the whole `BackupState`.
     ///
-    /// To verify that no offsets are missing between the given object and its predecessor, the caller must check the
-    /// objects from this checkpoint on.
+    /// A check for missing offsets can start only at a checkpoint. To check the object `sequence` against its
+    /// predecessor, pass all objects from the returned checkpoint through `sequence` to `check`.
     package static func checkpoint(before sequence: Int64) -> Int64 {
         max(0, sequence - 1) / BackupSession.checkpointInterval * BackupSession.checkpointInterval
     }
@@ -31,13 +31,13 @@ package struct OffsetCoverage: Sendable {
     /// state (a checkpoint).
     package mutating func skipObject() { (hasState, hasSkipped) = (false, true) }
 
-    /// Checks the next object of the backup chain for missing offsets.
+    /// Checks the next object of the backup chain for missing offsets. The check uses the offset ranges that `manifest`
+    /// lists for the object's chunks. A chunk is a run of record batches of one log.
     ///
     /// The first call must pass a checkpoint, which is an object that stores the whole `BackupState`. The objects
     /// before that checkpoint are assumed to be complete.
     ///
-    /// - Parameter chunks: The chunks (runs of record batches of one log) whose batches this method must validate. The
-    ///   offset ranges are checked for all chunks of the object, because the manifest lists these ranges.
+    /// - Parameter chunks: The chunks whose individual batches are validated as well.
     package mutating func check(_ manifest: ObjectManifest, chunks: [LogChunk]) throws(BackupError)
     {
         for chunk in chunks { try checkBatches(of: chunk, in: manifest.name) }

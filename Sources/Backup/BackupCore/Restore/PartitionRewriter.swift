@@ -17,8 +17,10 @@ package struct PartitionRewriter: Sendable {
         package let bytes: SharedBytes
     }
 
-    /// The highest offset that a record can have if the restore keeps the original offsets. The restore fills the
-    /// offsets before the first record with empty batches, and this limit bounds the number of these batches.
+    /// The highest offset for which a restore can keep the records' original offsets.
+    ///
+    /// To keep the offsets, the restore fills the new log with empty batches from offset 0 up to the first record. Each
+    /// empty batch covers at most `batchOffsetsMax` offsets, so higher offsets would need too many batches.
     package static let keptOffsetMax = Offset(1 << 42)
     /// The target size of a batch in bytes, before compression. Once a batch has reached this size, the next record
     /// starts a new batch.

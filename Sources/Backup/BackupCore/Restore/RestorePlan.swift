@@ -54,8 +54,9 @@ package struct RestorePlan: Sendable {
     ///   - brokers: The brokers of the new cluster, at least one.
     ///   - replicationFactor: The replication factor of all topics, or nil to keep each topic's own factor. In both
     ///     cases, the factor is limited to the number of brokers.
-    ///   - attachedEpochs: The first leader epoch of each attached topic, as `firstEpoch` computes it. An attached
-    ///     topic keeps using its remote segments in the source cluster's bucket (docs/design/backup.md).
+    ///   - attachedEpochs: The topics that keep using their remote segments in the source cluster's bucket
+    ///     (docs/design/backup.md). Each value is the leader epoch with which the topic starts in the new cluster (see
+    ///     `firstEpoch`).
     package init(
         _ point: RestorePoint, brokers: Set<BrokerID>, replicationFactor: Int? = nil,
         attachedEpochs: [Identifier: LeaderEpoch] = [:]
@@ -73,9 +74,8 @@ package struct RestorePlan: Sendable {
         for source in point.partitions {
             let (name, id) = (source.log.partition, source.log.topicID)
             let raised = Int64(max(source.cut.leaderEpoch.rawValue, 0)) + Int64(Self.epochIncrease)
-            // `epoch` is the leader epoch in which the restored partition starts. Before the partition starts, the
-            // restore may append batches of its own, such as transaction markers. These batches get the preceding
-            // epoch, `epoch - 1`.
+            // `epoch` is the partition's first leader epoch in the restored cluster. Batches that the restore itself
+            // adds to the log, such as transaction markers, get the leader epoch `epoch - 1`.
             let epoch = Int32(
                 clamping: attachedEpochs[name.topic].map { Int64($0.rawValue) + 1 } ?? raised)
             partitions.append(
@@ -88,14 +88,15 @@ package struct RestorePlan: Sendable {
         try addOffsetsTopic(replicationFactor: replicationFactor ?? Self.offsetsReplicationFactor)
     }
 
-    /// Returns the leader epoch with which an *attached* topic starts in the restored cluster. An attached topic keeps
-    /// using its remote segments in the source cluster's bucket. Returns nil if the epoch would be too close to the
-    /// largest possible epoch.
+    /// Returns the first leader epoch of a restored topic that keeps using its remote segments in the source cluster's
+    /// bucket (an *attached* topic). Returns nil if the epoch would be too close to the largest possible epoch.
     ///
-    /// The new epoch must exceed the epochs of all remote segments in the bucket, including the segments that a
-    /// previously restored cluster has uploaded. This method therefore raises the restore point's highest epoch in
-    /// steps of `attachedEpochStep`. The steps are large, so all nodes compute the same epoch even if the source
-    /// cluster elects new leaders in the meantime.
+    /// The new epoch must exceed the epochs of all remote segments in the bucket, including segments that a previously
+    /// restored cluster has uploaded. The result is the restore point's highest epoch plus a sufficient multiple of
+    /// `attachedEpochStep`.
+    ///
+    /// Each node computes this epoch by itself, while the source cluster may still be electing leaders. The step is so
+    /// large that a few more elections do not change the multiple, so all nodes get the same result.
     package static func firstEpoch(
         ofAttached partitions: [RestorePoint.Partition], lastStoredEpoch: LeaderEpoch
     ) -> LeaderEpoch? {

@@ -15,12 +15,12 @@ package struct ObjectDamage: Sendable {
     /// no entry if that offset is unknown.
     fileprivate let progress: [LogID: LogProgress]
 
-    /// Creates the description of a backup object that cannot be read.
+    /// Creates the description of a backup object that is missing or corrupt.
     ///
     /// - Parameters:
-    ///   - chunks: The object's chunks of record batches that cannot be read, or nil if the object's manifest is
-    ///     unknown.
-    ///   - state: The state of the backup just after it wrote the object, or nil if that state is unknown.
+    ///   - chunks: The unreadable parts of the object. Each chunk holds record batches of one log. Pass nil if the
+    ///     object's table of contents (its manifest) is unavailable.
+    ///   - state: The state of the backup just after the object was written, or nil if that state is unknown.
     package init(
         _ object: ObjectName, _ error: BackupError, chunks: [ObjectManifest.Chunk]? = nil,
         state: BackupState? = nil
@@ -49,12 +49,12 @@ package struct LostRange: Sendable {
         "\(damage.error) \(offsets.label(in: partition)) cannot be restored."
     }
 
-    /// Returns the record batches that fill this range of offsets in a restored log, in place of the records that
-    /// cannot be restored.
+    /// Returns placeholder batches for this range of lost offsets. The restore writes these batches to the log instead
+    /// of the lost records.
     ///
-    /// - Parameter open: The transactions that are open at the start of the range. The result has an abort marker for
-    ///   each of these transactions, and each marker occupies one offset. If the markers do not all fit into the range,
-    ///   the result omits the markers of the transactions that are known to continue after the range.
+    /// - Parameter open: The transactions that are open at the start of the range. The result contains an abort marker
+    ///   for each of these transactions. Each marker needs one offset, so a short range can be too small for all
+    ///   markers. In that case, a transaction gets no marker if it is known to be still open after the range.
     package func replacementBatches(
         aborting open: [(producerID: ProducerID, epoch: Int16)], leaderEpoch: LeaderEpoch
     ) throws(BackupError) -> [SharedBytes] {
@@ -85,9 +85,9 @@ package struct RestoreSelection: Sendable {
         let partition: RestorePoint.Partition
         /// The first offset that is neither restored nor known to be lost.
         var next: Offset
-        /// The number of entries at the start of `damages` that cannot have caused a gap after the offset `next`. These
-        /// damaged backup objects are older than the last batches that were read for this log. The search for the cause
-        /// of a gap therefore skips these entries.
+        /// The number of damaged backup objects that the restore had found when it last read batches of this log. These
+        /// objects, the first entries of `damages`, are older than those batches. They cannot explain missing offsets
+        /// later in the log.
         var damageCount = 0
 
         var end: Offset { partition.cut.offsets.upperBound }
@@ -128,9 +128,9 @@ package struct RestoreSelection: Sendable {
         _ chunks: [ObjectManifest.Chunk], of object: ObjectName, isLast: Bool
     ) throws(BackupError) -> [LostRange] {
         var lost: [LostRange] = []
-        // `earlierCount` is the number of entries in `damages` that belong to earlier backup objects. These objects
-        // cannot explain offsets that are missing after the chunks below. The current object can explain such offsets,
-        // because a corrupt chunk may follow its readable chunks.
+        // Count the damaged objects that are older than `object`. If a log later turns out to have a gap after
+        // `chunks`, these older objects cannot be the cause. Do not count `object` itself. It can be the cause, because
+        // a corrupt chunk may follow its readable chunks.
         let earlierCount = damages.count - (damages.last?.object == object ? 1 : 0)
         for chunk in chunks where needs(chunk) {
             guard let log = logs[chunk.log] else { continue }

@@ -148,12 +148,12 @@ extension BackupLocation {
         }
     }
 
-    /// Fails if `time` is ambiguous. The time is ambiguous if the backup's clock was set back after the restore point
-    /// `found`, and then reached `time` a second time. The backup cannot determine whether the clock was correct before
-    /// or after it was set back, so the error names both candidate restore points.
+    /// Fails if `time` matches a second restore point besides `found`. This happens if the backup's clock was set back
+    /// after `found` was taken, and the clock later reached `time` again. The backup cannot tell which of the two clock
+    /// readings was correct, so the error names both restore points.
     ///
-    /// - Parameter head: The manifest of the newest backup object to consider. The method starts with the last clock
-    ///   change up to this object, and checks the earlier clock changes recursively.
+    /// - Parameter head: The manifest of the newest backup object to consider. The method ignores clock changes after
+    ///   that object, and checks the others from newest to oldest.
     private func checkClock(
         at time: Timestamp, selects found: LocatedPoint, upTo head: ObjectManifest,
         then: @escaping Completion<LocatedPoint>
@@ -202,8 +202,9 @@ extension BackupLocation {
         var intact: ObjectManifest?
         var damage: (sequence: Int64, error: BackupError)?
         var candidates = chain.sequences(in: 0..<end)
-        // Try the last few backup objects one by one. If they are all unreadable, switch to a binary search. A long run
-        // of objects can be unreadable, because a newer version of Martlet may have written them in another format.
+        // Search backwards from the newest backup object, one object at a time. After `linearStepsMax` unreadable
+        // objects, switch to a binary search. Trying every object could be slow: if a newer version of Martlet has
+        // written to the backup in a new format, all objects from that version are unreadable.
         func examine(failures: Int) {
             guard !candidates.isEmpty else {
                 let next = (intact?.name.sequence ?? -1) + 1
@@ -228,8 +229,8 @@ extension BackupLocation {
         examine(failures: 0)
     }
 
-    /// The search for the newest readable manifest first tries the last objects of a backup chain one by one. After
-    /// this number of unreadable objects, it switches to a binary search.
+    /// The maximum number of backup objects that `newestIntactManifest` tries one by one, from the newest object
+    /// backwards. If all these objects are unreadable, the method continues with a binary search.
     private static let linearStepsMax = 16
 
     /// Finds the time of the newest restore point that was written before the backup object `name`. The search starts
@@ -314,8 +315,8 @@ extension BackupLocation {
         examine()
     }
 
-    /// Loads the newest restore point whose state can be rebuilt, among the objects before the sequence number `end`.
-    /// The result is nil if the backup chain has no such point.
+    /// Loads the newest restore point in the backup objects whose sequence numbers are below `end`. A restore point is
+    /// skipped if it needs a damaged object. The result is nil if no restore point in these objects can be loaded.
     func newestLoadablePoint(
         of chain: ChainListing, before end: Int64, then: @escaping Completion<RestorePoint?>
     ) {

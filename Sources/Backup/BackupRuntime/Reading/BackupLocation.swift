@@ -6,18 +6,18 @@ package import Ports
 /// The objects of one backup chain, according to a listing of the store.
 package struct ChainListing: Sendable {
     package let number: Int64
-    /// The sequence numbers of the backup chain's objects, in ascending order.
+    /// The sequence numbers of the objects in this backup chain (a full backup and its increments), in ascending order.
     ///
-    /// A small `backup-end-*` object names the object that holds the chain's newest restore point. The list includes
-    /// the named object even if it no longer exists, so that every reader tries to load it and reports it as missing.
+    /// The list always includes the object with the newest restore point, whose number is recorded in a separate
+    /// `backup-end-*` object. If the object with that restore point has been lost, code that reads the chain therefore
+    /// still tries to load it, and reports it as missing.
     package fileprivate(set) var sequences: [Int64] = []
     /// The size in bytes of each backup object that exists, by sequence number.
     package fileprivate(set) var sizes: [Int64: Int64] = [:]
     /// The first backup object that is missing although later objects exist.
     package fileprivate(set) var missingObject: ObjectName?
-    /// The backup objects to which the end pointers of this backup chain refer, in ascending order. An end pointer is a
-    /// separate object (`backup-end-*`) that records which backup object contained the newest restore point when the
-    /// pointer was written.
+    /// The object names that the chain's `backup-end-*` objects point to, in ascending order. The backup writes a
+    /// `backup-end-*` object to record which backup object holds the newest restore point.
     fileprivate(set) var endPointers: [ObjectName] = []
 
     package var lastSequence: Int64 { sequences.last ?? -1 }
@@ -126,8 +126,9 @@ package struct BackupLocation: Sendable {
     /// the chain's end pointer (`backup-end-*`) remains.
     package func listChains(then: @escaping Completion<[ChainListing]>) {
         var chains: [Int64: ChainListing] = [:]
-        // List the end pointers (`backup-end-*`) first. A running backup writes each end pointer after the object that
-        // the pointer names, so the second listing is then certain to include that object.
+        // List the end pointers (`backup-end-*`) before the backup objects. An end pointer names the newest restore
+        // point of a chain. A running backup writes the object first and its pointer afterwards. With this order of
+        // listing, every listed pointer thus names an object that was written before the objects were listed.
         list(prefix: ObjectName.endPointerPrefix) { object in
             guard let name = ObjectName(endPointerKey: object.key) else { return }
             chains[name.chain, default: ChainListing(number: name.chain)].endPointers.append(name)

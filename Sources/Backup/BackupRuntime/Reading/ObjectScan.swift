@@ -23,12 +23,15 @@ package struct ScannedObject: Sendable {
     package let size: Int64
 }
 
-/// A reader of consecutive objects of a backup chain. The scan reads ahead, and returns the readable objects in order.
+/// A reader that returns consecutive objects of a backup chain in order, and downloads the next objects in advance
+/// (docs/design/backup.md). The reader skips a damaged object, unless a restore needs records from that object. In that
+/// case, the scan fails.
 ///
-/// Every scan checks that no offsets are missing between one object and the next, so a restore detects the same missing
-/// offsets as `backup verify`. That check needs the whole `BackupState`, so the scan also reads the earlier manifests,
-/// starting at the last object that stores the whole state (a checkpoint). The scan continues after a damaged object,
-/// and fails only if a restore needs offsets of that object (docs/design/backup.md).
+/// The reader also checks that no offsets are missing between one object and the next. Restores and `backup verify`
+/// share this check.
+///
+/// The check needs the complete `BackupState`, but only some objects (checkpoints) store the complete state. To rebuild
+/// the state, the reader first reads the metadata of the earlier objects, starting at the latest checkpoint.
 package final class ObjectScan {
     /// The limits on the number and total size of the backup objects that are read ahead. A single object may exceed
     /// the size limit.
@@ -37,8 +40,11 @@ package final class ObjectScan {
 
     /// Whether the scan also checks the record batches of the chunks that it reads.
     var checksBatches = false
-    /// The chain ID that all backup objects must have. In a scan for a restore, the default is the chain ID of the
-    /// restore point. In any other scan, the default is the chain ID of the first readable object.
+    /// The ID of the backup chain (a full backup and its increments) that is being scanned. The scan treats an object
+    /// with a different ID as corrupt.
+    ///
+    /// A scan for a restore takes the ID from the restore point. If the value is nil, the scan takes the ID from the
+    /// first object that it can read.
     var chainID: UUID?
     /// A predicate that receives a range of offsets that is lost because of a damaged backup object. The predicate
     /// returns true if the scan may continue without these offsets.
@@ -154,11 +160,11 @@ package final class ObjectScan {
 
     // MARK: Damage
 
-    /// Adds the missing backup objects before `sequence` to `unreadable`. An object is missing if the object store does
-    /// not list it.
+    /// Adds entries to `unreadable` for the backup objects in `expectedSequence..<sequence`, which the object store
+    /// does not list.
     ///
-    /// The last missing object gets its own entry, because its manifest is still available: each backup object holds a
-    /// copy of the previous object's manifest.
+    /// The last missing object gets one entry, and all earlier missing objects share another entry. The last missing
+    /// object is kept separate because its manifest can be recovered: the next object holds a copy of that manifest.
     private func noteMissingObjects(before sequence: Int64) {
         defer { expectedSequence = sequence + 1 }
         guard expectedSequence < sequence else { return }

@@ -44,8 +44,9 @@ package final class NodeRestore {
     /// For each log, the first offset that was lost because of a damaged backup object. If the restore is run again, it
     /// resumes at this offset, because someone may have repaired the object in the meantime.
     private var firstLostOffsets: [LogID: Offset] = [:]
-    /// The time of the newest restore point whose data has been written to disk so far. If the disk fills up, the error
-    /// message suggests restoring that point instead of the requested point.
+    /// The time of the newest restore point that this restore has passed on its way to the requested point. The data up
+    /// to that time has fit on the disk. If the disk fills up later, the error message suggests restoring to that time
+    /// instead.
     private var writtenPointTime = Timestamp.none
 
     /// Checks the log directories and reads the progress of an earlier restore. The initializer does not write to disk.
@@ -108,11 +109,11 @@ package final class NodeRestore {
         return RestoreSelection(sources, of: plan.point, restored: restored)
     }
 
-    /// Restores the logs.
+    /// Restores the node's logs from the backup, and then unlocks the log directories.
     ///
     /// - Parameters:
     ///   - onProgress: Receives the size in bytes of each backup object that has been processed.
-    ///   - format: Formats the directories while they are still locked.
+    ///   - format: Formats the log directories. It is called after a successful restore, before they are unlocked.
     package func run(
         onProgress: @escaping (Int64) -> Void, format: @escaping () throws(BackupError) -> Void,
         then: @escaping BackupLocation.Completion<Void>
@@ -183,8 +184,9 @@ package final class NodeRestore {
             let end = progress.logs[partition.name.description]?.end ?? .zero
             let replica = try open(partition, durableEnd: end, segmentSizes[partition.name.topic])
             replicas[source.id] = replica
-            // An earlier run of the restore may have used an older restore point, and appended transaction markers at
-            // the end of the log. The truncation removes these markers, and any batches that were not synced to disk.
+            // Truncate the log to the end offset that an earlier run of the restore has saved as its progress. Beyond
+            // that offset, the log can have unsynced batches, and transaction markers that were written for an older
+            // restore point.
             try replica.log.truncate(to: end, now: now)
             let start = source.cut.offsets.lowerBound
             if let state = localStarts[source.id], replica.log.logEndOffset < state.offset {

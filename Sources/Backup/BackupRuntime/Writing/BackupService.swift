@@ -124,11 +124,12 @@ package final class BackupService {
         }
     }
 
-    /// Handles a damaged backup chain (a full backup and its increments) whose latest state could not be loaded. This
-    /// method loads the newest intact restore point of `chain`, and then continues with the older chains in `chains`.
+    /// Handles a backup chain (a full backup and its increments) that is too damaged to be resumed. The backup will
+    /// start a new chain instead.
     ///
-    /// The backup will replace the damaged chain with a new chain. The new chain inherits the `BackupTimeline` of the
-    /// loaded restore point, so that the data losses in that timeline are still reported.
+    /// This method loads the newest intact restore point of the damaged `chain`. The new chain inherits that restore
+    /// point's event history (`BackupTimeline`), so that earlier data losses are still reported. If `chain` has no
+    /// intact restore point, the method looks for a restore point in the older `chains`.
     private func resume(
         _ chains: ArraySlice<ChainListing>, _ found: Resumption,
         afterLastPointOf chain: ChainListing
@@ -279,11 +280,11 @@ package final class BackupService {
         }
     }
 
-    /// Finds the older backup chains that can be deleted. A chain is kept if it has the only backup of records that the
-    /// cluster currently cannot serve.
+    /// Finds the older backup chains that can be deleted. An older chain is kept if it has the only backup of records
+    /// that the cluster currently cannot serve.
     ///
-    /// The method fails if the object `point` or an earlier object of the current chain is damaged. In that case, the
-    /// older chains may have the only usable restore points.
+    /// This method first verifies the current chain, up to and including the backup object named `point`. If an object
+    /// is damaged, the method fails, because the older chains may have the only usable restore points.
     private func findExpiredChains(
         before point: ObjectName, then: @escaping BackupLocation.Completion<[ChainListing]>
     ) {

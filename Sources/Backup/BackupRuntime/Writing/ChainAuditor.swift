@@ -138,9 +138,9 @@ final class ChainAuditor {
         }
     }
 
-    /// Lists the next page of the backup chain's keys in the object store. Then reads and verifies the first object
-    /// that is unexpectedly absent from the page, or whose size or modification time has changed since the previous
-    /// listing.
+    /// Looks for missing or modified backup objects in the next page of the object store's key listing. An object is
+    /// suspect if the page should list it but does not, or if its size or modification time has changed since the
+    /// previous listing. The method tries to read and verify the first suspect object.
     private func compareListing(before end: Int64, then: @escaping () -> Void) {
         guard end > 0 else { return then() }
         let prefix = String(name(0).description.prefix { $0 != "/" }) + "/"
@@ -161,9 +161,11 @@ final class ChainAuditor {
         }
     }
 
-    /// Compares one page of the object store's key listing with the objects that the backup chain should have. The
-    /// comparison starts at the sequence number `nextListed`, and advances that property. Returns the sequence number
-    /// of the first object that is absent or has changed, or nil if there is no such object.
+    /// Returns the sequence number of the first backup object that is missing from the object store's listing, or whose
+    /// size or modification time has changed since the previous listing. Returns nil if `page` shows no such object.
+    ///
+    /// This method checks the sequence numbers in `nextListed..<end` that `page` covers. It advances `nextListed` past
+    /// each checked object.
     private func firstMissingOrChangedObject(in page: ObjectListing, before end: Int64) -> Int64? {
         let objects = Dictionary(page.objects.map { ($0.key, $0) }) { $1 }
         let lastKey = page.isTruncated ? page.objects.last?.key : nil

@@ -50,12 +50,12 @@ extension ChainWriter {
             }
         }
 
-        /// Uploads a backup object. If the object completes a restore point, this method then writes an end pointer
-        /// (`backup-end-*`), which is a small object that names the uploaded object. If someone later deletes the
+        /// Uploads a backup object. If the object completes a restore point, this method also writes an end pointer
+        /// (`backup-end-*`), a small object that contains the uploaded object's name. If someone later deletes the
         /// newest backup objects, the end pointer reveals that restore points are missing.
         ///
-        /// - Parameter shouldRetry: Receives the failure after each series of attempts, and returns whether to start
-        ///   another series.
+        /// - Parameter shouldRetry: Called with the error when a write has failed despite its automatic retries.
+        ///   Returns true to try the write again.
         func store(
             _ manifest: ObjectManifest, pieces: [SharedBytes],
             shouldRetry: @escaping (BackupError) -> Bool,

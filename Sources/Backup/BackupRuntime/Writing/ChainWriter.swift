@@ -4,9 +4,9 @@ internal import ClientRuntime
 internal import Model
 internal import Ports
 
-/// The driver of a `BackupSession`, which sends the requests and uploads the objects of one backup chain. The writer
-/// takes restore points until it is stopped. It uploads one object at a time, and fetches the batches of the next
-/// object during the upload.
+/// The writer of one backup chain (a full backup and its increments). It performs the I/O for a `BackupSession`: it
+/// sends the requests to the source cluster, and uploads the backup objects. The writer takes restore points until it
+/// is stopped. It uploads one object at a time, and fetches the batches of the next object during the upload.
 final class ChainWriter {
     /// The limit on the total size of the responses to one set of concurrent Fetch requests.
     private static let fetchBytesMax = 8 << 20
@@ -16,9 +16,9 @@ final class ChainWriter {
     /// The number of consecutive rounds of Fetch requests that may make no progress. At this limit, the writer stops
     /// fetching and reports a failure.
     private static let emptyFetchesMax = 5
-    /// A *pass* fetches all logs up to their high watermarks. If a pass takes at least this long, the writer makes
-    /// another pass before it takes the restore point, so that the group offsets and the topic list in the restore
-    /// point are recent. The writer makes at most `passesMax` passes for one restore point.
+    /// Before it takes a restore point, the writer fetches all logs up to their high watermarks, which is called a
+    /// *pass*. The group offsets and the topic list can become outdated during a long pass. If a pass takes at least
+    /// this long, the writer therefore makes another pass, up to `passesMax` passes in total.
     private static let shortPassDuration = Duration.seconds(1)
     private static let passesMax = 3
     /// The pause before the high watermarks are read again when open transactions prevent a restore point. The pause
@@ -51,10 +51,12 @@ final class ChainWriter {
         self.context = context
         self.onResult = onResult
         lastStoredSequence = session.head.name.sequence
-        // `gapDelay` is the time after which the backup skips offsets that a leader cannot serve. A one-time backup
-        // takes only one restore point, so it must skip these offsets before `failureTimeout` excludes the whole
-        // partition from that restore point. A continuous backup waits longer, so that a short outage of the remote
-        // storage does not make it skip offsets.
+        // If a leader cannot serve some offsets, the backup skips them after `gapDelay`. If a partition stays
+        // unreadable for `failureTimeout`, the backup leaves the whole partition out of the restore point.
+        //
+        // A one-time backup has no later restore point, so it uses a short delay to skip the offsets before the
+        // partition is left out. A continuous backup uses a long delay, so that a brief outage of the remote storage
+        // does not make it skip offsets.
         let timeout = context.configuration.failureTimeout
         self.session.gapDelay =
             context.configuration.oneTimeBackupTimeout == nil ? timeout * 2 : timeout / 2
@@ -174,7 +176,8 @@ final class ChainWriter {
     /// In two cases, the method creates no restore point and schedules a retry after the fetches:
     ///
     /// - The caller has passed the error of an earlier step as `failure`.
-    /// - A partition is unreadable, and the backup may not leave that partition out yet.
+    /// - A partition is unreadable, and `leaveOut` refuses to omit it from the restore point, for example because the
+    ///   partition has been failing for less than `failureTimeout`.
     private func copy(pass: Int, startTime: Timestamp, failure: BackupError?) {
         let start = loop.now
         inheritTimeline()

@@ -85,15 +85,14 @@ extension BackupLocation {
 
     // MARK: End pointers
 
-    /// Creates an end pointer, which is a small object whose key names the backup object with the newest restore point.
-    /// Then deletes the older end pointers of the same chain (docs/design/backup.md).
+    /// Creates an end pointer, which is a small object that identifies the newest restore point of a backup chain (a
+    /// full backup and its increments). Then deletes the chain's older end pointers (docs/design/backup.md).
     ///
     /// - Parameters:
-    ///   - shouldRetry: Receives the error after the automatic retries of the write are used up, and returns whether to
-    ///     try again.
-    ///   - then: Receives a failure if the end pointer could not be created, and a success otherwise. The success value
-    ///     is the error from deleting the older end pointers, or nil. That error is harmless, because an older end
-    ///     pointer does not affect readers.
+    ///   - name: The object that contains the newest restore point.
+    ///   - shouldRetry: Decides whether to try the write again after its automatic retries have failed.
+    ///   - then: Receives a success if the end pointer was created, and a failure otherwise. If the older end pointers
+    ///     could not be deleted, the success carries that error. Leftover end pointers are harmless.
     func advanceEndPointer(
         to name: ObjectName, shouldRetry: @escaping (BackupError) -> Bool,
         then: @escaping Completion<BackupError?>
@@ -135,8 +134,9 @@ extension BackupLocation {
 
     // MARK: Deletions
 
-    /// Deletes a backup chain. The method deletes the end pointers (`backup-end-*`) first, and then the objects from
-    /// the last to the first. With this order, the remaining objects always form a valid chain.
+    /// Deletes a backup chain in an order that leaves a valid chain if the deletion is interrupted. The method first
+    /// deletes the `backup-end-*` objects, which point to the end of the chain. It then deletes the chain's other
+    /// objects, from the newest to the oldest.
     func delete(_ chain: ChainListing, then: @escaping Completion<Void>) {
         let objects = chain.sequences.reversed().map { chain.name($0).description }
         delete(keys: (chain.endPointers.map(\.endPointerKey) + objects)[...], then: then)

@@ -42,8 +42,10 @@ extension SourceCluster {
         var failure: BackupError?
 
         /// Returns the response if the request succeeded, and nil otherwise. A transient error is stored in `failure`.
-        /// A permanent error becomes a warning that the backup lacks the settings that `subject` names. The error
-        /// SECURITY_DISABLED causes no warning.
+        /// A permanent error, except for SECURITY_DISABLED, adds a warning that the requested settings are not in the
+        /// backup.
+        ///
+        /// - Parameter subject: The name of the requested settings, for use in the error and warning messages.
         func accept<Response>(
             _ result: Result<Response, ClientError>, _ subject: String,
             errorCode: (Response) -> ErrorCode

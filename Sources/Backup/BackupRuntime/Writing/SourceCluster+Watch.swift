@@ -9,12 +9,12 @@ extension SourceCluster {
     /// `watch` sends a long-polling Fetch request only if at least this much time remains until its deadline.
     private static let watchTimeMin = Duration.seconds(1)
 
-    /// Keeps one long-polling Fetch request for the empty partitions waiting at each leader until `deadline`. A leader
-    /// responds as soon as a partition gets its first record. The backup therefore learns that the partition is not
-    /// empty, even if the leader fails before the next restore point.
+    /// Watches the empty `partitions` for their first records until `deadline`, with one long-polling Fetch request per
+    /// leader. A leader responds as soon as a record arrives. The backup thus knows that the partition has records,
+    /// even if the leader fails before the backup takes its next restore point.
     ///
-    /// The polling of a leader ends at the first failed request. The work on the next restore point reports that
-    /// failure.
+    /// If a request fails, this method stops polling that leader and reports no error. The backup reports the failure
+    /// when it takes the next restore point.
     ///
     /// - Parameter onResponse: Receives the high watermarks in each response, and returns true to continue polling.
     func watch(

@@ -248,9 +248,9 @@ package final class SourceCluster {
         let request = ListTransactionsRequest()
         let brokers = topology.brokers.filter { !isUnresponsive($0) }
         gather(brokers, { send(request, to: .node($0), then: $1) }) { results in
-            // If any request has failed, return no producers, because every producer may then have pending markers: the
-            // broker that did not respond may have become the coordinator of any producer. Once a broker has been
-            // unresponsive for `failureTimeout`, this method no longer queries that broker.
+            // Return an empty set if a request has failed. The failed broker could be the coordinator of any producer,
+            // and could be writing that producer's markers. A broker that stays down does not keep the result empty
+            // forever: this method skips a broker that has been unresponsive for `failureTimeout`.
             guard results.allSatisfy({ $0.value?.errorCode == ErrorCode.none }) else {
                 return then([])
             }

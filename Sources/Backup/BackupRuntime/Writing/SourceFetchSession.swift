@@ -2,8 +2,9 @@ internal import ClientCore
 internal import Model
 internal import WireMessages
 
-/// An incremental fetch session (KIP-227) with one leader of the source. The requests and the responses omit the
-/// unchanged partitions, but the caller still passes all partitions and receives a result for each of them.
+/// An incremental fetch session (KIP-227) with one broker of the cluster that is being backed up. On the wire, requests
+/// and responses omit the unchanged partitions. The session hides this from the caller, which passes all partitions and
+/// receives a result for each partition.
 package final class SourceFetchSession {
     private var handler = FetchSessionHandler()
     /// The partitions of the request in flight.

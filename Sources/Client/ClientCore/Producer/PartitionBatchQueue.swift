@@ -235,9 +235,11 @@ final class PartitionBatchQueue {
     /// does not know the producer's earlier sequence numbers, and has rejected a batch for that reason.
     func requestEpochBump(_ bump: EpochBump) { pendingEpochBump = bump }
 
-    /// Bumps the producer epoch if a bump was requested and the batches that the bump waits for have completed. Queued
-    /// batches get new sequence numbers. Returns true if the epoch was already at its maximum. `identity` is then nil,
-    /// and the producer needs a new producer ID.
+    /// Performs a requested bump of the producer epoch, and resets the sequence numbers of the queued batches. Does
+    /// nothing while the bump still has to wait for pending batches (see `EpochBump`).
+    ///
+    /// - Returns: True if the producer needs a new producer ID, because the epoch was already at its maximum. In that
+    ///   case, this method sets `identity` to nil.
     func bumpEpochIfNeeded() -> Bool {
         guard let bump = pendingEpochBump, inFlight.isEmpty,
             bump == .afterInFlightBatches || closed.allSatisfy({ $0.sequence == nil })

@@ -183,8 +183,9 @@ extension ProducerStateMachine {
         bumpEpochIfNeeded(of: queue, now: now)
     }
 
-    /// Bumps the producer epoch of `queue` if a bump was requested and no longer has to wait for any batch. If the
-    /// epoch is already at its maximum, this method requests a new producer ID instead.
+    /// Performs a pending bump of the producer epoch for the partition of `queue`. The bump stays pending while the
+    /// partition has batches that must complete with the old epoch. If the epoch is already at its maximum, this method
+    /// requests a new producer ID instead.
     mutating func bumpEpochIfNeeded(of queue: PartitionBatchQueue, now: Instant) {
         if queue.bumpEpochIfNeeded(), case .known = identity {
             identity = .unknown(notBefore: now, failures: 0)

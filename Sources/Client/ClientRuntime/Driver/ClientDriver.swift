@@ -77,10 +77,11 @@ final class ClientDriver {
 
     var now: Instant { runtime.loop.now }
 
-    /// Logs a warning if the client has rejected a reloaded key store or trust store.
+    /// Logs a warning if the client has reloaded its key store or trust store and has rejected the new contents.
     ///
-    /// The clients in tools and services have no logger. Such a client passes the warning to its `IdentityProvider`
-    /// (its source of Kerberos tickets and OAuth tokens), which can write to the process's log.
+    /// The clients in tools and services have no logger of their own. As a fallback, they report the warning through
+    /// their `IdentityProvider`. That object normally supplies Kerberos tickets and OAuth tokens, but it also has
+    /// access to the process's log.
     private static func report(_ result: TLSReloadResult, to runtime: ClientRuntime) {
         guard case .rejected(let error) = result else { return }
         if let logger = runtime.instrumentation.logger {

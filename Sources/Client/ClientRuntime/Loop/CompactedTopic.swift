@@ -5,20 +5,21 @@ internal import Ports
 public import Telemetry
 internal import WireMessages
 
-/// A compacted topic in which a service keeps its state. This type creates the topic, replays it, follows it and writes
-/// to it. It corresponds to Kafka's `KafkaBasedLog`, and is confined to one event loop.
+/// A compacted topic in which a service keeps its state. This type creates the topic, reads it from the beginning,
+/// keeps reading new records, and writes to it. It corresponds to Kafka's `KafkaBasedLog`, and is confined to one event
+/// loop.
 ///
 ///     let topic = CompactedTopic(InternalTopic("state", partitionCount: 1, replicationFactor: 3), …)
 ///     topic.start(receive: { key, value, offset in … }, then: { error in … })
 ///     topic.write([(key, value)]) { error in topic.readToEnd { error in … } }
 ///
-/// The reader returns only committed records, so `readToEnd` also waits for the transactions that are open.
+/// The service receives only committed records, so `readToEnd` also waits for open transactions to end.
 ///
 /// All operations fail in the following cases, and the property `deletion` holds the error:
 ///
 /// - The topic has been deleted. If a new topic with the same name is created, the failure is permanent.
-/// - A truncation has removed records that the service has already received, and the service has not set
-///   `discardState`. This failure is permanent.
+/// - A truncation has removed records that the service has already received, and the service has not set the
+///   `discardState` callback. This failure is permanent.
 public final class CompactedTopic {
     public typealias Completion = (ClientError?) -> Void
     /// The receiver of records. A null key is passed as an empty key.
@@ -226,8 +227,8 @@ extension CompactedTopic {
         if case .recordsLost(_, let expected, let actual) = notice, actual < expected {
             return handleTruncation(notice)
         }
-        // If the topic was recreated, mark the service's state as invalid. The service has built that state from the
-        // old topic, whose records are unrelated to the new topic's records.
+        // If the topic was recreated, make all further operations fail. The service that uses this object has built its
+        // state from the old topic's records, and the new topic's records do not continue that state.
         if case .topicRecreated = notice { invalidation = deletionMessage }
         guard let deletion else { return log.error("internalTopicRecordsLost", ["cause": notice]) }
         log.error("internalTopicDeleted", ["cause": deletion])

@@ -9,9 +9,9 @@ public import TextFormats
 /// of the command-line tools validate both forms.
 @usableFromInline
 package struct ResolvedConfiguration: Sendable {
-    // This file needs its `public import` declarations, so that the compiler can specialize generic code in other
-    // modules (docs/design/streams.md). The `@usableFromInline` attributes keep the compiler from reporting these
-    // public imports as unused.
+    // The `@usableFromInline` attributes suppress the compiler's warning that this file's `public import` declarations
+    // are unused. The imports must stay public, because that lets the compiler specialize generic code in other modules
+    // (docs/design/streams.md).
     @usableFromInline package let properties: Properties
     let shutdownTimeout: Duration
     package let instrumentation: Instrumentation

@@ -1,16 +1,15 @@
 internal import ConnectAPI
 internal import ConnectDatabase
 
-/// A check that dates, times and exact numbers keep their values when a row is converted to a change event. The check
-/// runs while a table is compared with its topic.
+/// A check that dates, times, integers and decimals keep their values when a row is converted to a change event.
 ///
-/// That comparison converts rows with the same code as the capture task, so the comparison alone cannot detect a
-/// conversion bug. The database therefore also returns each such value as a plain number, which is called the
-/// *reference*. The check interprets the converted value by its schema, as a consumer does, and compares the result
-/// with the reference.
+/// The check is part of the comparison of a table with its topic. Comparing rows with events cannot reveal a conversion
+/// bug, because the comparison uses the same conversion code as the connector. This check needs an independent value,
+/// so it asks the database to return each checked column as a plain number too (the *reference*). The check then
+/// decodes the converted value as a consumer would, and compares the result with the reference.
 package struct ConversionCheck {
-    /// The unit of a reference value. A reference value is a column's value that the database returns as a plain
-    /// number, so that the check can compare it with the converted value.
+    /// The unit in which the database returns a column's value as a plain number. `ConversionCheck` compares that
+    /// number with the column's value in the change event.
     package enum Quantity: Sendable {
         /// An integer or a decimal number.
         case number
@@ -22,8 +21,9 @@ package struct ConversionCheck {
         case duration
     }
 
-    /// An SQL expression that makes the database return a column's value as a plain number, and the unit of that
-    /// number. The expression yields NULL for a value that cannot be expressed as a number.
+    /// A way to read a column's value from the database as a plain number. `sql` is the SQL expression that returns the
+    /// number, and `quantity` is the number's unit. The expression returns NULL if the value cannot be expressed as a
+    /// number.
     package typealias Reference = (quantity: Quantity, sql: String)
 
     private let table: EventTable
@@ -69,11 +69,12 @@ package struct ConversionCheck {
         }
     }
 
-    /// Returns true if the connector has converted a column value correctly. `value` is the converted value.
-    /// `reference` is the same column value, which the database has returned as a plain number, such as the days since
-    /// 1970 for a date.
+    /// Returns true if the connector has converted a column value correctly. If `schema` is less precise than the
+    /// column, the values only have to match at the precision of `schema` (a double, or milliseconds).
     ///
-    /// If `schema` is less precise than the column, `reference` is first rounded to a double or to milliseconds.
+    /// - Parameter value: The result of the connector's conversion.
+    /// - Parameter reference: The expected value. The database provides this value as a plain number, for example a
+    ///   date as the number of days since 1970.
     static func matches(_ value: Value, _ schema: Schema, _ quantity: Quantity, reference: String)
         -> Bool
     {

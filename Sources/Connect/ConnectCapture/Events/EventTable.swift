@@ -72,9 +72,9 @@ package final class EventTable {
         try buildSchemas()
     }
 
-    /// A row with arbitrary values, which stands in for a real row if the table is empty. Before a table is compared
-    /// with its topic, one row is passed through the connector's transforms to find out how the Kafka records store a
-    /// row.
+    /// A row with arbitrary values. To compare a table with its topic, the worker must know which fields of a Kafka
+    /// record hold which columns. The worker finds out by passing one row through the connector's transforms. If the
+    /// table is empty, the worker uses this row.
     package var sampleRow: EventRow {
         EventRow(
             key: keyFields.map { Self.sampleValue(of: $0.schema) },

@@ -63,9 +63,11 @@ package final class EventWriter {
         self.connector = connector
     }
 
-    /// Builds the `__debezium.context.*` headers that all later change events carry. The headers contain the
-    /// `WriterID`, which identifies the connector that wrote an event. If the source offset has no such ID yet, this
-    /// method derives the ID from the connector's name and database (design decision 0522).
+    /// Builds the `__debezium.context.*` headers for all later change events. The headers contain a `WriterID`, which
+    /// identifies the connector that wrote an event (design decision 0522).
+    ///
+    /// The connector reuses the `WriterID` that it has stored with its Kafka Connect source offset. If no ID is stored
+    /// yet, this method derives the ID from the connector's name and database.
     ///
     /// - Parameter database: Values that distinguish this database from other databases at the same host and port.
     package func identifyConnector(named name: String, port: Int, database: [String]) {
@@ -86,11 +88,11 @@ package final class EventWriter {
         }
     }
 
-    /// Restores the `WriterID` from the stored source offset. This ID identifies the connector in the event headers.
-    /// Call this method before `identifyConnector`.
+    /// Restores the `WriterID` from the stored source offset. Call this method before `identifyConnector`, which puts
+    /// the ID into the event headers to identify this connector.
     ///
-    /// The ID is needed to compare a table with its topic. The comparison converts the table's rows to change events,
-    /// and these events must have the same ID as the events in the topic.
+    /// The ID is needed when a table is compared with its topic. The comparison converts the table's rows to change
+    /// events. These new events must carry the `WriterID` with which the connector wrote the events in the topic.
     package func restoreWriterID(from offset: SourceOffset?) throws(ConnectError) {
         let key = TableCheckTracker.offsetKey
         guard let json = try offset?.json(of: key, named: key) else { return }

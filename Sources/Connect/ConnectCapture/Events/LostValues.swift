@@ -1,8 +1,9 @@
 package import ConnectDatabase
 
-/// A list of the tables for which the conversion of rows to change events has lost a column's value. The comparison of
-/// a table with its topic cannot detect such a loss, because the comparison converts the table's rows in the same way
-/// as the task.
+/// Collects the tables for which the connector has written a change event that lacks a column's real value.
+///
+/// Comparing a table with its Kafka topic would not reveal this problem. The comparison converts the rows in the same
+/// way as the connector, so the value would be missing on both sides.
 package final class LostValues {
     /// For each table name, the reason why a change event lacked the real value of a column. Only the first such reason
     /// is kept for each table.

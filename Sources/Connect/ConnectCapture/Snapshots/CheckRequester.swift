@@ -3,11 +3,11 @@ package import ConnectDatabase
 package import ConnectVerification
 internal import TextFormats
 
-/// The component with which a capture task requests *checks*, which are background comparisons of a table with its
-/// topic (docs/design/capture.md).
+/// Requests *checks* for a capture task. A check compares a table with its topic in the background
+/// (docs/design/capture.md).
 ///
-/// This class also stores the results (the `TableCheckTracker`) in the task's source offsets, and handles the requests
-/// of the verification threads. Only the task's thread may use this class.
+/// This class also stores the results of the checks (`TableCheckTracker`) in the task's source offsets, and handles
+/// requests from the background threads that run the checks. Only the task's thread is allowed to use this class.
 package final class CheckRequester {
     package static let offsetKey = TableCheckTracker.offsetKey
     /// The name prefixes of the connector settings that do not affect the contents of change events. If any other
@@ -28,8 +28,9 @@ package final class CheckRequester {
     private let settingsDigest: String
     private var storedVersion: Int?
 
-    /// Restores the verification state of the tables from the task's source offset. From then on, each warning about
-    /// lost changes also requests a comparison of the affected tables with their topics.
+    /// Restores the results of earlier comparisons between the tables and their topics from the task's source offset.
+    /// Also subscribes to `warnings`: whenever the task warns that changes were lost, the affected tables are scheduled
+    /// for a new comparison.
     package init(_ writer: EventWriter, warnings: TaskWarnings, offset: SourceOffset?)
         throws(ConnectError)
     {
@@ -96,14 +97,13 @@ package final class CheckRequester {
 
     func snapshotCompleted() { checks.withState { $0.tracker.requestChecksAfterSnapshot() } }
 
-    /// Serializes the tables' verification state (`TableCheckTracker`) into `stored`. The task calls this method at the
-    /// end of each batch of source records.
+    /// Does the work that is due at the end of each batch of source records:
     ///
-    /// If a user has asked for it, this method also clears the warnings about database changes that are missing from
-    /// the topics.
+    /// - Clears the warnings about lost change events, if a user has requested that they be cleared.
+    /// - Serializes the tables' verification state (`TableCheckTracker`) into `stored`.
     ///
-    /// - Returns: True if the task should commit its source offset now, because a thread that compares a table with its
-    ///   topic is waiting for that offset.
+    /// - Returns: True if the task should commit its source offset now. This is the case when another thread is
+    ///   comparing a table with its topic, and is waiting for the commit.
     package func finishBatch(snapshots: [SnapshotRequest]) -> Bool {
         if checks.withState({ exchange(&$0.isClearingRequested, with: false) }) {
             LossWarnings.clear(warnings, checks: checks)

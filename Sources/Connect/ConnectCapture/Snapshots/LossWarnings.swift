@@ -11,8 +11,10 @@ package struct LossWarnings: Equatable {
     private static let offsetKey = "warnings"
 
     /// The kinds of warnings that report a missing or wrong change event. Each such warning triggers a comparison of
-    /// the affected tables with their topics. The comparison checks only the current rows, and a consumer may also need
-    /// the intermediate changes. The warning therefore remains even if the comparison finds no difference.
+    /// the affected tables with their topics.
+    ///
+    /// The warning remains even if the comparison finds no difference. Matching rows show only that the latest values
+    /// are correct. An earlier change of a row can still be missing, and a consumer may need that change.
     package static let lostChangeKinds = [
         "changesLost", "changesMayBeMissing", "changesSkipped", "commitsUnconfirmed",
         "definitionRecovered", "eventSkipped", "incompleteKey", "keyNotInReplicaIdentity",

@@ -94,8 +94,9 @@ package final class SnapshotCoordinator<Source: SnapshotSource> {
     private let checks: CheckRequester
     private let context: any TaskContext
     private var state = State.idle
-    /// The snapshot request whose tables have already been listed, and the estimated number of rows in these tables.
-    /// All chunks of an incremental snapshot reuse the same list of tables.
+    /// The current snapshot request, and the estimated total number of rows in its tables. The value is set once the
+    /// source has determined which tables the request covers. The later chunks of an incremental snapshot then skip
+    /// that step.
     private var listing: (request: SnapshotRequest, estimatedRows: Int64)?
     private var nextAttempt = Duration.zero
 
@@ -142,9 +143,11 @@ package final class SnapshotCoordinator<Source: SnapshotSource> {
         context.reportProgress(progress.progress(estimatedRows: listing?.estimatedRows ?? 0))
     }
 
-    /// Discards the snapshot rows that have been read but not written, if a DDL statement or a user's signal (such as a
-    /// request to stop the snapshot) has made these rows obsolete. Then starts to read the next group of rows, unless a
-    /// group is already in progress.
+    /// Prepares the next part of the snapshot. A part is a set of table rows that are read and written together.
+    ///
+    /// If no part is in progress, this method starts to read the next part. If a part is waiting to be written, this
+    /// method discards it if it is obsolete. A DDL statement or a user's request to stop the snapshot can make a part
+    /// obsolete.
     private func prepare(position: inout Source.Position) throws {
         if case .writing = state { return }
         guard let request = position.snapshots.first else { return reset() }

@@ -153,11 +153,13 @@ final class BinlogSession {
         let existing = try catalog.tables { _ in true }.map(\.name)
         let captured = try existing.filter(settings.captures)
         decoder.cascades = try check.cascadingKeys(captured: captured)
-        // Update each table's fingerprint, which summarizes the table's cascading foreign keys. When a fingerprint
-        // changes, the table is compared with its topic. The comparison is needed because the binlog has no events for
-        // the rows that a cascade changes, and a new foreign key may have changed rows before the task noticed the key.
+        // Detect changes of each table's cascading foreign keys by updating a fingerprint of these keys. The binlog has
+        // no events for the rows that a cascade changes, so the task may have missed row changes since a foreign key
+        // was added. A changed fingerprint therefore triggers a comparison of the table's rows with the records in its
+        // Kafka topic.
         //
-        // The fingerprint omits the table's definition, because the task sees every DDL statement in the binlog.
+        // Leave `definition` empty. The task already learns of changes to a table's definition from the DDL statements
+        // in the binlog.
         checks.update(
             to: captured.map {
                 ($0, .init(definition: "", logging: decoder.cascades.fingerprint(of: $0)))
@@ -188,9 +190,10 @@ final class BinlogSession {
                     + "could not see a captured table before, the table's earlier rows have no "
                     + "events. Run martlet connect verify.")
         }
-        // A change of the database user's privileges can make more tables visible. The task needs a complete schema
-        // history to identify these tables. If the history is incomplete, take no snapshot. The background comparison
-        // of each table with its topic will find the missing rows instead.
+        // `revealed` lists the tables that the schema history lacks. If the history is complete, these tables were
+        // hidden from the database user until now, and need a snapshot. If the history is incomplete, the task cannot
+        // tell whether they were hidden, so it takes no snapshot. Any missing rows are then found by the background
+        // check that compares each table with its topic.
         guard position.scope.hasCompleteHistory else { return }
         if !position.snapshots.contains(SnapshotRequest(.initial)) {
             position.snapshots.append(CaptureScope.snapshot(of: revealed))

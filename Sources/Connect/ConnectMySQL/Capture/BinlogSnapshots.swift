@@ -37,9 +37,9 @@ final class BinlogSnapshots: SnapshotSource {
     /// Returns true if new queries can see all transactions that the task has streamed. The server sends a transaction
     /// in the binlog stream shortly before queries can see that transaction.
     func isStreamVisible(at position: BinlogPosition) throws -> Bool {
-        // Return false while the task is in the middle of a binlog transaction. The task has already emitted some of
-        // that transaction's change events, so queries must be able to see the transaction. This method cannot check
-        // that, because `position` does not include the transaction yet.
+        // In the middle of a binlog transaction, the task has already streamed a part of that transaction. The checks
+        // below cover only the transactions that the task has read completely, so they cannot tell whether the current
+        // transaction is visible to queries. Return false to be safe.
         guard !decoder.isInTransaction else { return false }
         guard catalog.isMariaDB else {
             return try isCommitted(position) ?? catalog.unfinishedCommits().isEmpty

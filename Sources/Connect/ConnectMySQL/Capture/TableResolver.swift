@@ -2,11 +2,14 @@ internal import ConnectAPI
 internal import ConnectCapture
 internal import ConnectDatabase
 
-/// The component that finds the table definition for decoding the rows events that follow a table map event
-/// (docs/design/capture.md).
+/// Finds the table definition that is needed to decode a row change in MySQL's binary log (docs/design/capture.md). In
+/// that log, a *table map* event describes a table's columns and precedes the row changes.
 ///
-/// The resolver uses the first of these sources that agrees with the table map: the schema history, the table map's own
-/// full metadata, and the catalog. The catalog is used only if no later DDL statement has changed the table.
+/// The resolver tries these sources in order, and uses the first definition that matches the table map:
+///
+/// 1. The connector's schema history.
+/// 2. The table map itself, if it contains the full column metadata.
+/// 3. The table's current definition on the server, if no DDL statement has changed the table since the row change.
 final class TableResolver {
     /// A table map, and the conversion of the rows that follow the table map.
     final class MappedTable {

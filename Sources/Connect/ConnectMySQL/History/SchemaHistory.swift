@@ -4,14 +4,15 @@ internal import ConnectDatabase
 internal import SQLClient
 internal import TextFormats
 
-/// The definitions of the database tables at the task's binlog position. The history of the definitions is stored in a
-/// Kafka topic, in Debezium's format.
+/// The definitions of the database tables at the task's binlog position. Each change of a definition is stored as a
+/// record in a Kafka topic, in Debezium's format.
 ///
-/// Each history record that this connector writes has a random ID and the ID of the previous record, and each source
-/// offset contains the ID of the latest record. When a task starts, it follows this chain of IDs to select the records
-/// that apply. It therefore ignores the records of a task that crashed before it stored its source offset
-/// (docs/design/capture.md). The task selects the records by binlog position only if Debezium or a user wrote the
-/// source offset.
+/// This connector links the records into a chain: each record has a random ID and contains the ID of the previous
+/// record. The task's source offset contains the ID of the latest record. At startup, the task applies only the chain
+/// that ends at that ID. If an earlier task wrote more records and crashed before it stored its source offset, those
+/// records are ignored (docs/design/capture.md).
+///
+/// If Debezium or a user wrote the source offset, the task selects the records by binlog position instead.
 final class SchemaHistory {
     /// A statement and its effects, which become one record.
     struct Entry {

@@ -113,10 +113,12 @@ final class MySQLCatalog {
         return other
     }
 
-    /// Sets the session variables that the connector relies on. Some server defaults would change the text or the order
-    /// of query results, and some timeouts would end a long snapshot or a paused stream. The session allows invalid
-    /// dates, because the key at which a snapshot resumes may be such a date. The session also sets the size of the
-    /// sort buffer, because the server requires space for at least 15 sort keys.
+    /// Sets the session variables that the connector relies on:
+    ///
+    /// - Fixed values replace the server defaults that affect the text or the order of query results.
+    /// - Long timeouts keep the server from ending a long snapshot or a paused stream.
+    /// - Invalid dates are allowed, because a snapshot may have to resume at a row whose key contains an invalid date.
+    /// - The sort buffer is sized for the longest sort keys, because the server requires room for at least 15 keys.
     private func prepareSession(_ connection: MariaDBConnection) throws {
         let lockSeconds = max(settings[MySQLKeys.lockTimeout].components.seconds, 1)
         let sortKeyBytes = Int64(TableDefinition.sortKeyBytesMax)

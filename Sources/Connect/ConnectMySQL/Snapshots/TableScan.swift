@@ -27,18 +27,20 @@ final class TableScan {
     /// The indexes of the key columns whose text is ambiguous. The query selects their exact values as additional
     /// columns.
     private let exactIndexes: [Int]
-    /// The check that dates, times and exact numbers keep their values when a row is converted to a change event. For
-    /// this check, the query also selects each such value as a plain number, in additional columns at the end of the
-    /// row. The property is nil unless the scan reads the rows to compare the table with its topic.
+    /// The check that the conversion of a row to a change event preserves dates, times, integers and decimals. The
+    /// query returns the expected values as numbers, in additional columns at the end of each row.
+    ///
+    /// The check runs only while the table is compared with its topic. In any other scan, this property is nil.
     private let conversionCheck: ConversionCheck?
     private var current = RawRow()
     private var spare = RawRow()
 
-    /// Starts the query that reads the table. The query begins at the row that the cursor of `request` identifies.
+    /// Starts the query that reads the table. If `request.cursor` holds the key of a row, the query begins at that row.
     ///
     /// - Parameter suffix: The end of the query, such as a LIMIT clause.
-    /// - Parameter isVerification: True if the rows are read for a comparison with the table's topic. Such a scan
-    ///   checks the conversion of the values, reads the rows in any order, and cannot be resumed.
+    /// - Parameter isVerification: True if the scan serves to compare the table with the Kafka topic that holds its
+    ///   change events. Such a scan reads the rows in any order and cannot be resumed. It also checks that column
+    ///   values stay the same when they are converted to event fields.
     init(
         _ table: CapturedTable, request: SnapshotRequest, suffix: String = "",
         isVerification: Bool = false,

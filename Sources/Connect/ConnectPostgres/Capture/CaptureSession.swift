@@ -86,9 +86,11 @@ final class CaptureSession {
         if isStandby, stream != nil { try updateTimeline(of: &position) }
     }
 
-    /// Moves `position` to PostgreSQL's new timeline if the standby server has been promoted. The task calls this
-    /// method before it returns a batch. Otherwise a source offset could combine the old timeline with an LSN of the
-    /// new timeline. After a reconnect, the task would then conclude that the failover had lost transactions.
+    /// Updates `position` with PostgreSQL's new timeline if the standby server has been promoted.
+    ///
+    /// The connector task calls this method before it returns records to Kafka Connect. Without this call, their source
+    /// offsets could combine the old timeline with an LSN of the new timeline. If the task later resumed from such an
+    /// offset, it would wrongly conclude that the failover had lost transactions.
     func checkForPromotion(position: inout CapturePosition) throws {
         if isStandby, try !catalog.isStandby() { try updateTimeline(of: &position) }
     }

@@ -25,7 +25,8 @@ final class PostgresSnapshots: SnapshotSource {
     private var recentTransactions: [UInt32] = []
     private weak var reader: SnapshotReader?
     /// True once the replication stream has reached a transaction that is not visible in the database snapshot of
-    /// `reader`. The rows of that snapshot must then be written before the stream continues.
+    /// `reader`. The snapshot's rows must precede that transaction's events in Kafka, so the task must write the rows
+    /// before it continues with the stream.
     private var isOvertaken = false
 
     init(

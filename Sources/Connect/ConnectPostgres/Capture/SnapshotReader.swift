@@ -16,8 +16,8 @@ final class SnapshotReader: SnapshotPart {
         var limit: Int?
         /// The names and types of the key's columns, for `SnapshotRequest.Cursor`.
         var keyColumns: [String] = []
-        /// The check that dates, times and numbers keep their values when a row is converted to a change event. The
-        /// value is nil unless the table is being read for a comparison with its topic.
+        /// Verifies that converting a row to a change event does not alter any date, time or number. This property is
+        /// set only if the table is being read in order to compare it with its Kafka topic.
         var conversionCheck: ConversionCheck?
         var count = 0
         /// The cached `source` field of the events, which is the same for most rows.

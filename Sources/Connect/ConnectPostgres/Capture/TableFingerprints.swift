@@ -4,27 +4,22 @@ internal import ConnectVerification
 internal import SQLClient
 
 /// The query that detects DDL statements, which PostgreSQL's replication stream does not report
-/// (docs/design/capture.md). For each table, the query computes a fingerprint with three parts: `definition`, `logging`
-/// and `storage`.
+/// (docs/design/capture.md). For each table, the query computes a fingerprint with three parts:
 ///
-/// `definition` detects changes to the definition of the table or of its partitions. It consists of the row versions
-/// (`xmin`) of the catalog rows that define the table and its partitions or add them to the publication. A row version
-/// reveals even a change that was later reverted. To detect a rename, the query reads the table's row in `pg_type`. The
-/// row in `pg_class` is unsuitable, because it also changes with `GRANT` and with storage parameters, which cannot
-/// affect change events.
+/// - `definition` changes when the table or one of its partitions is altered or added to the publication. It consists
+///   of the row versions (`xmin`) of the relevant catalog rows, so it reveals even a change that was later reverted.
+///   Renames are detected through `pg_type`. The table's row in `pg_class` is unsuitable, because harmless statements
+///   such as `GRANT` also change that row.
+/// - `logging` changes when the stream may have omitted row changes. It includes the table's OID and the versions of
+///   the catalog rows that add the table to the publication. A temporary rename does not change this part. Instead,
+///   `ChangeDecoder` detects the row changes that were made under the temporary name.
+/// - `storage` changes when the table was temporarily unlogged. It is the OID of the table's TOAST table. `SET
+///   UNLOGGED` and `SET LOGGED` change this OID, whereas `TRUNCATE`, `VACUUM FULL` and `CLUSTER` do not. This part is
+///   omitted if the publication lists the table by name, because PostgreSQL then rejects `SET UNLOGGED`.
 ///
-/// `logging` changes only if the stream may have omitted changes to the table's rows. It consists of the table's OID
-/// and of the catalog rows that add the table to the publication. It does not cover a temporary rename of the table.
-/// `ChangeDecoder` detects the row changes that were made under another table name.
-///
-/// `storage` detects that the table was unlogged for a while between two runs of the query. It is the OID of the
-/// table's TOAST table. `SET UNLOGGED` and `SET LOGGED` change this OID, whereas `TRUNCATE`, `VACUUM FULL` and
-/// `CLUSTER` do not. `storage` is omitted if the publication lists the table by name, because PostgreSQL then rejects
-/// `SET UNLOGGED`.
-///
-/// A table can be added to the publication while a transaction is writing to the table. The stream then omits the
-/// changes that the transaction has already made. The fingerprint therefore also shows whether such a transaction is
-/// still open. After the transaction has ended, the table is compared with its topic again.
+/// The fingerprint also shows whether a transaction that began to write to the table before the table joined the
+/// publication is still open. The stream omits the early changes of such a transaction. To find these changes, the
+/// connector compares the table with its Kafka topic again after the transaction has ended.
 struct TableFingerprints {
     private struct Versions {
         /// The row versions (`xmin`) of the system catalog rows that define the table.
@@ -34,9 +29,12 @@ struct TableFingerprints {
         /// The number of the table's rows that have been inserted, updated or deleted, according to PostgreSQL's
         /// statistics.
         let writes: String
-        /// The OID of the table's TOAST table. `ALTER TABLE ... SET UNLOGGED` rewrites the table and creates a new
-        /// TOAST table. A changed OID therefore means that the table may have been unlogged for a while, so that change
-        /// events may be lost. The value is nil if the table has no TOAST table or cannot become unlogged.
+        /// The OID of the table's TOAST table. The value is nil if the table has no TOAST table or cannot become
+        /// unlogged.
+        ///
+        /// The connector uses the OID to detect missed changes. A table produces no change events while it is unlogged.
+        /// `ALTER TABLE ... SET UNLOGGED` creates a new TOAST table, so a changed OID shows that the table may have
+        /// been unlogged for a while.
         let toastTable: String?
     }
 
@@ -52,8 +50,9 @@ struct TableFingerprints {
     )] {
         let versions = try readVersions()
         let trees = Dictionary(grouping: coverage.tables, by: \.rootID)
-        // The connector's settings select the tables if they list tables or if the connector maintains a filtered
-        // publication. Otherwise the user selects the tables by adding them to the PostgreSQL publication.
+        // `usesFilters` is true if the connector's settings determine which tables are captured. That is the case if
+        // the settings contain a list of tables, or if the publication mode is `filtered`. Otherwise the user chooses
+        // the tables by adding them to the PostgreSQL publication.
         let usesFilters =
             !settings[CaptureKeys.tablesIncluded].isEmpty
             || settings[PostgresKeys.publicationMode] == .filtered
@@ -62,9 +61,9 @@ struct TableFingerprints {
             .map { table in
                 let members = table.isPartitioned ? trees[table.rootID] ?? [] : [table]
                 let definition = members.map { versions[$0.id]?.definition ?? "" }
-                // The replication stream may omit the changes to some tables or partitions. To detect such changes
-                // anyway, take the number of writes from PostgreSQL's statistics, and add that number to the table's
-                // fingerprint. The connector notices when a fingerprint changes.
+                // Some tables or partitions may be missing from the replication stream, so the connector receives no
+                // events for their writes. Add their write counts from PostgreSQL's statistics to the fingerprint. A
+                // write then changes the fingerprint, which makes the connector compare the table with its topic again.
                 let omitted = members.filter { !coverage.isStreamed($0) }.map {
                     versions[$0.id]?.writes ?? ""
                 }
@@ -79,8 +78,8 @@ struct TableFingerprints {
             }
     }
 
-    /// Include the version (`xmin`) of the `pg_depend` row that links the table to its schema. This version makes the
-    /// table's fingerprint change when the table moves out of a published schema, even if the table later moves back.
+    /// Reads the values from which each table's fingerprint is built, such as the row versions (`xmin`) of the table's
+    /// rows in the system catalogs. The result is keyed by table OID.
     private func readVersions() throws -> [UInt32: Versions] {
         let hasFilters = catalog.connection.serverVersion >= 150_000
         // Include the row version of `pg_depend`, so that the fingerprint changes when a table moves out of a published

@@ -8,13 +8,13 @@ struct LastSentTransaction: Equatable {
     var time: Int64?
 }
 
-/// A check that PostgreSQL's WAL between the replication slot's position and the stored source offset is still the WAL
-/// that the task has read (docs/design/capture.md).
+/// A check that detects whether the PostgreSQL server was restored from a disk snapshot (docs/design/capture.md).
 ///
-/// A server that was restored from a disk snapshot keeps its timeline and its slots. Such a server writes new
-/// transactions at LSNs that the source offset has already passed. To detect the restore, the task starts the stream
-/// before the offset. The check passes only if the server resends the last transaction that the task had received, and
-/// sends no other transaction before the offset.
+/// A restored server keeps its timeline and its replication slots. It writes new transactions at LSNs below the task's
+/// stored source offset. A task that simply resumed at that offset would miss these transactions.
+///
+/// The task therefore starts streaming a little earlier, at the last transaction that it has received. The check passes
+/// if the server sends that transaction again, and then sends no further transaction below the stored offset.
 struct WALReplayCheck {
     enum Verdict {
         /// The stream has not reached the stored offset yet, so it repeats transactions that the task has processed.

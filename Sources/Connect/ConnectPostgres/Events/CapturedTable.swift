@@ -65,9 +65,9 @@ final class CapturedTable {
         warnOfIncompleteKey(key, definition: definition)
     }
 
-    /// Creates a check for the conversion of this table's rows to change events. The check verifies that the conversion
-    /// does not alter dates, times and exact numbers. For this purpose, the query also selects each such value as a
-    /// plain number, and the check compares the converted value with that number.
+    /// Creates a check that dates, times and exact numbers keep their values when this table's rows are converted to
+    /// change events. The check provides SQL expressions that make the database return each such column as a plain
+    /// number. The check then compares each converted value with that number.
     func makeConversionCheck() -> ConversionCheck {
         ConversionCheck(events) {
             columns[$0.index]?.decoder.reference(ofColumn: SQLProduct.postgres.quoted($0.name))

@@ -1,8 +1,10 @@
 package import ConnectAPI
 package import TextFormats
 
-/// The serialization of the tables' verification state in a source offset. The serialized state may omit any table,
-/// because a restarted task compares each omitted table with its topic again.
+/// Stores the verification state of the tables in a Kafka Connect source offset, and restores that state.
+///
+/// It is safe to leave a table out of the stored state. After a restart, the task verifies that table again by
+/// comparing the table with its topic.
 extension TableCheckTracker {
     /// The key under which the source offset stores the serialized `TableCheckTracker`.
     package static let offsetKey = "verified_tables"
@@ -56,15 +58,17 @@ extension TableCheckTracker {
     /// Returns the verification state of the tables as JSON text, which the connector stores in its Kafka Connect
     /// source offset.
     ///
-    /// Each table has an entry of the form `DIGESTS:CHECK_TIME:DIFFERING_ROWS:FLAGS`. `DIGESTS` is the concatenation of
-    /// the following parts, each of which is omitted if its value is unknown:
+    /// Each table has an entry of the form `DIGESTS:CHECK_TIME:DIFFERING_ROWS:FLAGS`. `DIGESTS` consists of up to three
+    /// parts. A part is omitted if its value is unknown.
     ///
-    /// - `<definition>/<logging>/<storage>`: the digests of these three fields of the table's `Fingerprint`.
+    /// - `<definition>/<logging>/<storage>`: one digest for each field of the table's `Fingerprint`, which the
+    ///   connector uses to detect changes such as DDL statements.
     /// - `.<topic name>.<topic ID>`: the digests of the topic's name and ID.
     /// - The literal text `.e`, if records of the topic have expired.
     package func stored(settingsDigest: String) -> String {
-        // Serialize the tables that have a warning first, because the size limit may drop the last tables of the list.
-        // If a table with a warning were dropped, a restarted task could not rediscover the cause of the warning.
+        // The stored text has a size limit, and the tables that do not fit are dropped from the end of the list. Put
+        // the tables that have a warning first, so that their warnings survive a restart. A restarted task could not
+        // detect these problems again by itself.
         let ordered = entries.map { ($1.incident == nil && $1.differingRows == nil ? 1 : 0, $0) }
             .sorted { $0 < $1 }
         var (members, bytes) = ([JSONValue.Member](), 0)
@@ -87,8 +91,9 @@ extension TableCheckTracker {
         ]).text()
     }
 
-    /// Returns a copy of the source offset that makes the task compare all tables with their topics again. The worker
-    /// stores this copy when a user alters the offset, because the user may have moved the position past some changes.
+    /// Returns `offset` with an added request to compare all tables with their topics again. The worker calls this
+    /// method when a user alters a connector's source offset, because the altered offset may skip some database
+    /// changes.
     package static func requestingChecks(in offset: SourceOffset) throws(ConnectError)
         -> SourceOffset
     {
@@ -99,16 +104,19 @@ extension TableCheckTracker {
                 .failed, "The offset's member \(offsetKey) is \(error).",
                 remedy: "Remove the member from the offset.")
         }
-        // Store the state with an empty hash of the connector settings, so that the task assumes that its settings have
-        // changed. The task then repeats the comparison of table and topic for each table that it had already verified.
+        // The stored state includes a hash of the connector's settings. Replace that hash with an empty string. The
+        // task will conclude that its settings have changed, and will compare each verified table with its topic again.
         let tracker = TableCheckTracker(stored: json, settingsDigest: "")
         var result = offset
         result[offsetKey] = .string(tracker.stored(settingsDigest: ""))
         return result
     }
 
-    /// Returns the serialized entry of one table. The flags are `p` (a comparison with the topic is pending), `s` (an
-    /// incident may have changed rows without change events) and `l` (change events may have been lost).
+    /// Returns the serialized entry of one table. The text ends with these flags:
+    ///
+    /// - `p`: A comparison of the table with its topic is pending.
+    /// - `s`: Rows of the table may have changed without producing change events.
+    /// - `l`: Change events may have been lost.
     private static func storedText(of entry: Entry) -> String {
         var flags = (entry.request == nil ? "" : "p") + (entry.incident == nil ? "" : "s")
         if entry.incident?.hasLostEvents == true { flags += "l" }

@@ -35,8 +35,9 @@ extension TableCheckTracker {
         return names.filter { known.contains(Self.digest(ofTopic: $0, state: nil).name) }
     }
 
-    /// Records `name` as the presumed topic of a table, unless the table already has a recorded topic. The task can
-    /// then detect a deletion of the topic even before it has first compared the table with the topic.
+    /// Sets the table's topic to `name`, if no topic is known for the table yet. The name is only an assumption,
+    /// because the connector's transforms may route the records elsewhere. The assumption lets the task detect a
+    /// deleted topic before the table's first verification.
     ///
     /// - Parameter name: The topic name before the connector's transforms are applied.
     package mutating func assumeTopic(_ name: String, of table: String) {
@@ -50,12 +51,13 @@ extension TableCheckTracker {
         setTopic(Self.digest(ofTopic: name, state: state), of: table)
     }
 
-    /// Updates the stored state of each captured table's topic. If a topic has lost records since the topics were last
-    /// listed, this method requests a comparison of that topic with its table.
+    /// Records the current state of each captured table's topic. If the new state shows that a topic has lost records,
+    /// this method requests a comparison of that topic with its table.
     ///
-    /// - Parameter states: The current state of each existing topic, by topic name.
-    /// - Parameter earlier: A copy of this tracker from before `states` was fetched. This method skips a table whose
-    ///   stored topic state has changed since that copy was made, because `states` may be outdated for that topic.
+    /// - Parameter states: The state of each existing topic, by topic name.
+    /// - Parameter earlier: A copy of this tracker that the caller made before it fetched `states`. If this tracker and
+    ///   the copy disagree about a topic, the tracker was updated in the meantime. This method skips that topic,
+    ///   because its entry in `states` may be outdated.
     package mutating func updateTopics(
         to states: [String: TopicState], listedFor earlier: TableCheckTracker
     ) {

@@ -17,25 +17,25 @@ package struct TableCheckTracker: Sendable {
         case failed(String)
     }
 
-    /// A token that identifies which requests a comparison of a table with its topic satisfies. Requests for a
-    /// comparison are numbered. The token holds the number of the last request that was made before the comparison
-    /// began. Any later request needs another comparison.
+    /// A token that records when a comparison of a table with its topic began. Each request for a comparison has a
+    /// sequence number, and the token holds the latest number at the start of the comparison. The comparison satisfies
+    /// the requests up to that number. A later request needs another comparison.
     package struct ComparisonToken: Equatable, Sendable {
         fileprivate let sequence: Int
 
-        /// The token for a provisional result of comparing a table with its topic. A result that is recorded with this
-        /// token appears in the table's status, but the table still counts as waiting for a comparison.
+        /// A token that satisfies no request for a comparison. Use it to record a provisional result: the result
+        /// appears in the table's status, but the requests to compare the table with its topic stay pending.
         package static let intermediate = ComparisonToken(sequence: -1)
     }
 
-    /// The strings with which the connector detects changes to a captured table's definition, or to the way in which
-    /// the database logs the table's changes. If any string changes, the table must be compared with its topic again.
+    /// A fingerprint of a captured table's definition, and of the way in which the database logs the table's changes.
+    /// If the fingerprint changes, the connector must compare the table with its topic again.
     package struct Fingerprint: Sendable {
-        /// A string that changes whenever a DDL statement may have changed the table's rows. To find all changed rows,
-        /// the connector only has to compare the table with its topic.
+        /// A string that changes whenever a DDL statement may have modified the table's rows. The connector can find
+        /// all of the modified rows by comparing the table with its topic.
         let definition: String
-        /// A string that describes how the database logs the table's changes. If this string changes, some inserts,
-        /// updates or deletes of the table may be missing from the log that the connector reads.
+        /// A string that describes how the database writes the table's changes to its transaction log. If this string
+        /// changes, the connector may have missed some inserts, updates or deletes of the table.
         let logging: String
         /// A string that changes when the database rewrites the table. Such a rewrite may mean that the table was
         /// unlogged for a while, so that its changes produced no events. The value is nil if the database's catalog has
@@ -59,9 +59,9 @@ package struct TableCheckTracker: Sendable {
     struct Incident: Sendable {
         /// A sentence without a final period that describes the incident.
         let event: String
-        /// True if consumers may have missed change events in this incident. Only the user can then clear the incident,
-        /// because comparing the table with its topic cannot show which events are missing. If the value is false, a
-        /// conclusive comparison clears the incident.
+        /// True if consumers may have missed change events. Only the user can clear such an incident, because comparing
+        /// the table with its topic cannot show which events were missed. Any other incident is cleared automatically
+        /// when such a comparison gives a definite result.
         var hasLostEvents = false
     }
 
@@ -69,8 +69,9 @@ package struct TableCheckTracker: Sendable {
         /// The hash of `Fingerprint.definition`, which is a string that changes with each DDL statement that can change
         /// the table's rows.
         var fingerprint = TableCheckTracker.digest(of: "")
-        /// The hash of the string `Fingerprint.logging`, or nil until the connector has reported that string. The
-        /// string changes whenever the database's transaction log may have omitted writes to the table.
+        /// The hash of `Fingerprint.logging`, which describes how the database logs the table's changes. If the hash
+        /// changes, some writes to the table may be missing from the database's transaction log. The value is nil until
+        /// the connector first reports `Fingerprint.logging`.
         var logging: String?
         /// The hash of `Fingerprint.storage`, which is a string that changes whenever the database rewrites the table.
         var storage: String?
@@ -101,12 +102,14 @@ package struct TableCheckTracker: Sendable {
     private static let backoffFactor: Int64 = 10
 
     var entries: [String: Entry] = [:]
-    /// The tables that are no longer captured, for example because of a rename, with the most recent table last. If
-    /// such a table is captured again, its consumers have missed the changes that were made in between.
+    /// The tables that the connector has stopped capturing, for example because of a rename. New entries are appended
+    /// at the end. If the connector later captures such a table again, the table's topic lacks the changes that were
+    /// made in the meantime.
     var absentTables: [String] = []
-    /// The description of an incident in which any table may have lost change events, or nil. The tracker sets this
-    /// property only while its list of captured tables is incomplete. When `update` later adds the missing tables to
-    /// the list, it records the incident for each added table.
+    /// The description of an incident that may have lost change events of any table, or nil.
+    ///
+    /// The tracker normally records such an incident in each table's entry. If some tables have no entry yet, the
+    /// tracker also keeps the incident here, so that `update` can record it when it adds the missing entries.
     var unlistedLoss: String?
     /// The ID that the connector puts into the headers of its events, or nil if the task has never connected to the
     /// database.
@@ -124,10 +127,11 @@ package struct TableCheckTracker: Sendable {
 
     package func contains(_ table: String) -> Bool { entries[table] != nil }
 
-    /// Records the captured tables. Requests a comparison with the topic for each table that is new or whose
-    /// fingerprint has changed.
+    /// Updates the list of tables whose changes the connector captures. If a table is new or its fingerprint has
+    /// changed, this method requests a comparison of the table with its topic. A fingerprint changes, for example,
+    /// after a DDL statement that may have modified the table's rows.
     ///
-    /// - Returns: The tables that are no longer captured.
+    /// - Returns: The tables that the connector no longer captures.
     package mutating func update(to fingerprints: [String: Fingerprint]) -> [String] {
         let removed = entries.keys.filter { fingerprints[$0] == nil }.sorted()
         for name in removed { entries[name] = nil }
@@ -183,9 +187,10 @@ package struct TableCheckTracker: Sendable {
 
     /// Requests a comparison of a table with its topic.
     ///
-    /// - Parameter event: A description of the incident that may have changed rows without change events, or nil for a
-    ///   routine comparison. The description is a sentence without a final period.
-    /// - Parameter isRecurring: True if the incident can occur at any rate, so that the comparisons need a backoff.
+    /// - Parameter event: A description of the incident that may have changed rows without producing change events.
+    ///   Pass a sentence without a final period, or nil for a routine comparison.
+    /// - Parameter isRecurring: True if the incident can repeat very often. A backoff then limits how often the table
+    ///   is compared.
     package mutating func requestCheck(
         of table: String, because event: String?, isRecurring: Bool = false
     ) {
@@ -279,8 +284,8 @@ package struct TableCheckTracker: Sendable {
             let delay = min(Self.retryDelayMin << min(entry.failures, 20), Self.retryDelayMax)
             entry.failures += 1
             entry.request?.notBefore = now + max(delay, readingTime)
-            // Show the failure in the table's status only if the table is still scheduled for a comparison. If an
-            // earlier comparison has found differing rows, keep showing that result instead of the failure.
+            // The comparison of the table with its topic has failed. Show the failure in the table's status if a retry
+            // is scheduled. However, never overwrite an earlier result that reports differing rows.
             if entry.request != nil, entry.differingRows == nil { entry.outcome = outcome }
         } else {
             // An earlier comparison found differences, and this comparison is inconclusive. It may have missed these

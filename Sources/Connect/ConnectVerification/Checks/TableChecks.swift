@@ -17,8 +17,8 @@ package final class TableChecks: Sendable {
 
     package struct State: Sendable {
         package var tracker = TableCheckTracker()
-        /// True while the task takes a snapshot, and until the task has first reported whether a snapshot is running.
-        /// No background comparison of a table with its topic begins while this value is true.
+        /// True while the task takes a snapshot. The initial value is also true, because the task has not reported its
+        /// state yet. While the value is true, no background comparison of a table with its topic can start.
         package var isSnapshotRunning = true
         /// True if a verification thread is waiting for the task to produce its next source offset.
         package var isOffsetRequested = false

@@ -67,8 +67,9 @@ extension TableCheckTracker {
         case .unverifiable(let cause), .failed(let cause): detail = cause
         }
         let isChecking = runsChecks && entry.request != nil && entry.failures < failuresMax
-        // An incident, such as DDL, may have changed rows without change events. Warn about the incident, unless a
-        // pending comparison is likely to show that the topic still matches the table.
+        // `entry.incident` is an operation, such as DDL, that may have changed rows without producing change events.
+        // Warn that the topic may be incomplete. Skip the warning if the connector is about to compare the table with
+        // its topic, and nothing suggests a problem so far.
         let mayBeCleared = isChecking && !hasLostEvents && !entry.showsProblem
         if state == .unverified, entry.incident != nil, !mayBeCleared {
             let reason = isChecking ? "" : detail.map { " \($0)" } ?? ""

@@ -44,10 +44,11 @@ package struct EncodedRowIndex {
 
     /// Creates an empty index.
     ///
-    /// - Parameter terminator: The byte sequence that separates the row from the event's metadata in an encoded value.
-    ///   If the sequence occurs several times, the last occurrence is the separator. The array is empty if the values
-    ///   have no metadata.
-    /// - Parameter keysMax: The maximum number of indexed keys. The rows of any further keys need a full comparison.
+    /// - Parameter terminator: The bytes that separate the row from the event's metadata in an encoded record value. If
+    ///   these bytes occur several times in a value, the last occurrence is the separator. Pass an empty array if the
+    ///   values have no metadata.
+    /// - Parameter keysMax: The maximum number of keys in the index. Records with further keys are not indexed, so they
+    ///   must be decoded before they can be compared with the table.
     package init(terminator: [UInt8], keysMax: Int) {
         (self.terminator, self.keysMax) = (terminator, keysMax)
     }

@@ -1,11 +1,12 @@
 /// A reason why the comparison of a table with its topic is not conclusive (decision 0499).
 ///
-/// Consider a consumer that builds a copy of the table by applying every record as the record arrives. A comparison is
-/// *conclusive* if it would find every row in which that copy differs from the table. The cases of this enum are the
-/// only reasons for an inconclusive comparison. Each cause has two consequences:
+/// Consider a consumer that builds a copy of the table by applying each record of the topic in order. A comparison is
+/// *conclusive* if it would find every row in which that copy differs from the table. This enum lists all reasons why a
+/// comparison can fall short of that. Each reason has two consequences:
 ///
-/// - The table is not reported as equal to its topic, so the comparison clears no warning.
-/// - A mismatch that the cause can explain does not count as a difference, so a repair writes nothing for that key.
+/// - The table is not reported as equal to its topic. Any existing warning about the table remains.
+/// - If the reason could explain why a row does not match the topic, the row is not reported as different. A repair of
+///   the topic writes no correction for that row.
 package enum InconclusiveCause: Equatable, Sendable {
     /// The verification cannot interpret the records that the connector's transforms and converters produce for sample
     /// change events. The associated text is the reason.
@@ -36,10 +37,10 @@ package enum InconclusiveCause: Equatable, Sendable {
     /// is the reason.
     case skippedValues(String)
 
-    /// True if this cause can hide a real difference between a table and its topic.
+    /// True if this problem can make a table and its topic look equal although they differ.
     ///
-    /// If the value is false, the cause can at most produce a false mismatch. Such a cause makes a comparison
-    /// inconclusive only if the comparison finds a mismatch that the cause can explain.
+    /// False if the problem can only make equal data look different. In that case, the comparison is inconclusive only
+    /// if it finds a difference that the problem could have caused.
     var canHideDifferences: Bool {
         switch self {
         case .omittedRows, .unknownWriter, .placeholder: false
@@ -49,11 +50,12 @@ package enum InconclusiveCause: Equatable, Sendable {
         }
     }
 
-    /// Returns true if this cause can explain `finding`, which is a kind of mismatch between a table and its topic.
-    /// Such a mismatch then does not prove that the connector has lost a change.
+    /// Returns true if this problem of the verification could have produced `finding`, a mismatch between a table and
+    /// its topic. In that case, the mismatch does not prove that the connector has lost a change.
     ///
-    /// - Parameter isKeyless: True if the table has no key. The comparison then counts how often each distinct row
-    ///   occurs, so a missing row or record may affect the count of any row.
+    /// - Parameter isKeyless: True if the table has no key. Such a table is compared by counting the copies of each
+    ///   distinct row. A skipped row or an expired record makes a count wrong, which can appear as any kind of
+    ///   mismatch.
     func explains(_ finding: TableComparisonResult.Finding, isKeyless: Bool) -> Bool {
         let lacksRecords = finding == .onlyInTable || finding == .undecided
         return switch self {

@@ -32,9 +32,9 @@ struct KeyHistory {
         case onlyInTable
         case onlyInTopic
         case different(columns: [Int])
-        /// The table row equals none of the key's records in the topic, but the row changed during the table scan. The
-        /// topic may therefore still be correct. Compaction may have removed the record that equals the row, or the
-        /// concurrent change may have corrected the difference.
+        /// The table row equals none of the key's records in the topic, but this does not prove that the topic is
+        /// wrong, because the row changed during the table scan. For example, the scan may have read the row's old
+        /// value, and compaction may since have removed the record with that value.
         case undecided
         /// No difference was found, but at least one column could not be compared. For that column, the topic has only
         /// the placeholder that stands for an unchanged large value (a PostgreSQL TOAST value).

@@ -1,22 +1,22 @@
-/// The state machine that compares one row of a table with the table's topic, if the table has no key
+/// The state machine that checks one row of a keyless table against the change events in the table's topic
 /// (docs/design/capture.md).
 ///
-/// Such a table can contain several identical copies of a row. The state machine therefore checks that the table and
-/// the topic have the same number of copies. In the topic, an insert event adds a copy, and a delete event removes a
-/// copy. An update event removes a copy of the old row and adds a copy of the new row.
+/// A table without a key can contain several identical copies of a row. The state machine checks that the events add up
+/// to the number of copies in the table. An insert event adds a copy, and a delete event removes a copy. An update
+/// event removes a copy of the old row and adds a copy of the new row.
 ///
-/// In this type, the *window* is the range of topic offsets that were written during the table scan. The scan may or
-/// may not have seen the changes at these offsets.
+/// In this type, the *window* is the range of topic offsets that were written while the table was being scanned. It is
+/// unknown whether the scan saw the changes at these offsets.
 struct KeylessRowHistory {
     var copiesInTable: Int64 = 0
 
-    /// The number of identical copies of this row that the topic had before the table scan. The number results from
-    /// replaying the topic's events in offset order. Each insert event adds 1. Each delete event subtracts 1, unless
-    /// the number is already 0.
+    /// The number of identical copies of this row that the table should have, according to the events that were written
+    /// to the topic before the table scan. The events are applied in offset order. An insert adds 1. A delete subtracts
+    /// 1, but never makes the number negative.
     private var copiesInOffsetOrder: Int64 = 0
-    /// The number of insert events minus the number of delete events for this row, among the records that were written
-    /// before the table scan. Unlike `copiesInOffsetOrder`, this sum does not depend on the order of the records. The
-    /// sum is used if the records are in several partitions, where their order is unknown.
+    /// The number of insert events minus the number of delete events that the topic had for this row before the table
+    /// scan began. If the events are in several partitions, their order is unknown, so they cannot be replayed. This
+    /// sum then serves as the number of copies of the row in the topic.
     private var sum: Int64 = 0
     private var firstPartition: Int?
     private var isInSeveralPartitions = false
@@ -46,10 +46,13 @@ struct KeylessRowHistory {
     func verdict(truncations: TruncateEvents) -> KeyHistory.Verdict {
         if truncations.isInWindow, copiesInTable == 0 { return .equal }
         if let changeInWindow {
-            // The row changed during the table scan, so the scan may or may not have seen the change. If the row has
-            // several identical copies, it is then impossible to tell whether the topic has the right number of copies.
-            // Return `equal` only if the row has at most one copy in the table, in the topic before the scan, and in
-            // the topic after the scan.
+            // The row changed during the table scan, and it is unknown whether the scan saw the change. A table without
+            // a key can contain the same row several times, and the number of these duplicates cannot be verified in
+            // this case. Return `equal` only if there are no duplicates, which means that each of these row counts is 0
+            // or 1:
+            // - The count in the table.
+            // - The count according to the topic, before the scan.
+            // - The count according to the topic, after the scan.
             let counts = [copiesInTable, copiesInTopic, copiesInTopic + changeInWindow]
             return counts.allSatisfy { $0 == 0 || $0 == 1 } ? .equal : .undecided
         }

@@ -17,8 +17,8 @@ struct RowVersion: Equatable {
     let origin: Origin
     /// The hash of each column's value, indexed by column number. The array is nil if the record deletes the row.
     let columns: [ValueDigest]?
-    /// The encoded Kafka record for this row, which a repair needs if the table and the topic differ for this key. The
-    /// array is empty unless the comparison is part of a repair.
+    /// The row, encoded as a Kafka record. When the connector repairs a topic that differs from its table, it may have
+    /// to write this record to the topic. The array is empty if the connector only compares the table with the topic.
     let payload: [UInt8]
 }
 

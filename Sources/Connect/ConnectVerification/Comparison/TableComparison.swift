@@ -8,13 +8,14 @@ package final class TableComparison {
     /// A key for which the table and the topic are known to differ.
     package struct DifferingKey {
         package let group: Int
-        /// The table's side of the difference. `count` is the number of rows with this key, and `payload` is such a
-        /// row, encoded as a Kafka record. `count` can exceed 1 only in a table without a primary key, where the whole
-        /// row serves as the key.
+        /// What the table contains for this key. `count` is the number of rows with the key. `payload` is one of these
+        /// rows, encoded as a Kafka record.
+        ///
+        /// In a table without a primary key, the whole row serves as the key. Only there can `count` exceed 1.
         package let inTable: (count: Int64, payload: [UInt8])
-        /// What the topic contains for this key. `count` is the number of rows with this key that the table should
-        /// have, according to the topic. If the table has fewer rows than that, `payload` is the latest encoded record
-        /// that wrote such a row.
+        /// The topic's side of the difference. `count` is the number of rows with this key that the table should have,
+        /// according to the topic. If the table lacks any of these rows, `payload` is the topic's latest encoded record
+        /// that inserted or updated a row with this key.
         package let inTopic: (count: Int64, payload: [UInt8])
         package let key: RowKey
     }
@@ -34,8 +35,9 @@ package final class TableComparison {
 
     private struct KeyState {
         var history: KeyHistory
-        /// Counts the table's rows that have this key. If the table has no primary key, the whole row serves as the
-        /// key, and this value also counts how many copies of the row the topic has.
+        /// The number of rows with this key in the table. For a table without a primary key, the whole row is the key,
+        /// and identical rows can occur. For such a table, this value also holds the number of copies of the row in the
+        /// topic.
         var copies = KeylessRowHistory()
         var rowPayload: [UInt8] = []
         var recordPayload: [UInt8] = []
@@ -136,8 +138,11 @@ package final class TableComparison {
         }
     }
 
-    /// Returns false if it is useless to read the tables and topics in `group`. That is the case if their comparison
-    /// was abandoned, or if every kind of mismatch already has a known harmless cause, such as expired records.
+    /// Returns true if comparing a set of tables with their topics can still prove that they differ. `group` is the
+    /// index of that set.
+    ///
+    /// Returns false if the comparison was abandoned. Also returns false if any mismatch that the comparison could find
+    /// would have a known harmless explanation, such as expired records.
     package func canFindDifferences(in group: Int) -> Bool {
         !groups[group].result.isAbandoned
             && groups[group].explanations.count < TableComparisonResult.Finding.allCases.count
@@ -148,13 +153,14 @@ package final class TableComparison {
         (groups[group].result.skipCause, groups[group].result.isAbandoned) = (cause, true)
     }
 
-    /// Compares all keys, and returns one result for each group of tables and topics. The caller may add more records
-    /// and compare again.
+    /// Compares the tables with their topics, key by key. Tables and topics that exchange records form a group, and
+    /// this method returns one result for each group. The caller can add more records afterwards, and compare again.
     ///
-    /// - Parameter onProgress: Receives the number of compared key ranges and the number of all key ranges. An error
-    ///   that the function throws ends the comparison.
-    /// - Parameter onFinding: Receives each key that differs, or that concurrent changes have made impossible to judge.
-    /// - Parameter onDifference: Receives each difference that a repair can remove.
+    /// - Parameter onProgress: Receives the number of key ranges that have been compared, and the total number of key
+    ///   ranges. If `onProgress` throws, the comparison ends.
+    /// - Parameter onFinding: Receives each key for which the table and the topic differ. Also receives each key that
+    ///   could not be checked because of concurrent changes.
+    /// - Parameter onDifference: Receives each difference that a repair can fix.
     package func compare(
         onProgress: (_ completed: Int, _ total: Int) throws -> Void,
         onFinding: (RowKey) -> Void = { _ in },

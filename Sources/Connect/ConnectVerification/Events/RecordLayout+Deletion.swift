@@ -2,10 +2,9 @@ package import ConnectAPI
 
 /// The methods that build the delete records with which a repair removes a key from a topic.
 ///
-/// The repair cannot build a normal delete event, because the table no longer has the row, and a transformed record
-/// cannot be converted back into a row. The repair therefore builds the delete records by modifying the key's last
-/// record. To find the fields that must change, the repair compares the record of a sample insert event with the record
-/// of a sample delete event.
+/// The connector normally builds a delete record from the table row, but here the row no longer exists. The repair
+/// therefore takes the key's last record in the topic, and changes some of its fields. To learn which fields to change,
+/// the repair compares two samples: the record for an insert of a row, and the record for a deletion of that row.
 extension RecordLayout {
     /// Tests `deletion(after:)` on a sample row. That method builds the records that announce the deletion of a row.
     /// Returns true if these records equal the records that the connector's transforms and converters produce for the
@@ -39,13 +38,13 @@ extension RecordLayout {
 
     /// Converts the record value `target` into the value of a delete record.
     ///
-    /// The method compares a sample insert record with a sample delete record. Where a field differs between the two
-    /// samples, the method makes the same change in `target`. It adds no field and changes no field's type, because
-    /// `target` may have an older schema.
+    /// Two sample records, an insert and a delete of the same row, show which fields a delete changes. This method
+    /// changes the same fields in `target`. It adds no field and changes no field's type, because `target` may have an
+    /// older schema.
     ///
     /// - Parameter change: The values of the sample insert record and of the sample delete record.
-    /// - Parameter rows: `sample` is the digest of the row in the sample records. `deleted` is the row that is being
-    ///   deleted.
+    /// - Parameter rows: `sample` is the hash of the sample row, and `deleted` is the row that is being deleted. Where
+    ///   the sample delete record has the sample row, the result has `deleted`.
     private static func applying(
         _ change: (write: Value, delete: Value), to target: Value,
         rows: (sample: ValueDigest, deleted: Value)
@@ -56,8 +55,8 @@ extension RecordLayout {
                 ValueDigest(new) != ValueDigest(written)
             else { continue }
             if ValueDigest(new) == rows.sample {
-                // The sample delete record stores the whole row in this field, like Debezium's `before` field. Store
-                // the row that is being deleted in the same field of the new delete record.
+                // In the sample delete record, this field holds the entire deleted row, as Debezium's `before` field
+                // does. The record that is being built must likewise hold its own deleted row in this field.
                 changes[name] = rows.deleted
             } else if new.namedFields != nil {
                 changes[name] = applying((written, new), to: old, rows: rows)

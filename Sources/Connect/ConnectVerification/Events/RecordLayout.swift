@@ -27,12 +27,11 @@ package struct RecordLayout {
     /// The field values that mark a record as a deletion, such as `__deleted=true`. The list is empty if a delete
     /// record has a null row instead.
     private var deletionMarkers: [DeletionMarker] = []
-    /// True if `deletion(after:)` can build correct delete records, which are needed to repair a topic that differs
-    /// from its table.
+    /// True if `deletion(after:)` can build correct delete records for this table. A repair needs such records to
+    /// remove rows from the table's topic.
     ///
-    /// That method builds the records from a template: the records that the connector produces for the deletion of an
-    /// example row. The value is false if data of the example row would remain in the built records, for example in a
-    /// header.
+    /// `deletion(after:)` imitates the delete records that the connector produces for a sample row. The value is false
+    /// if the imitation would copy data of that sample row, for example in a header.
     package private(set) var canConstructDeletions = false
 
     package var isKeyless: Bool { keylessColumns != nil }
@@ -135,9 +134,9 @@ package struct RecordLayout {
                 EncodedRowIndex.row(in: $0, before: terminator)
             }
         }
-        // Check that the converter really writes the row before `source.version`. The two sample events have different
-        // rows, so their encoded bytes before that field must differ. If these bytes are equal, the row comes after
-        // `source.version`, and the field cannot be used to find the end of the row.
+        // Check that the converter really writes the row before the version string. `rows` holds the bytes before that
+        // string for two events with different rows. If these bytes are equal, they do not contain the row. The version
+        // string then does not mark the end of the row, so return nil.
         return rows[0] == rows[1] ? nil : EncodedRowIndex(terminator: terminator, keysMax: keysMax)
     }
 
@@ -193,9 +192,10 @@ package struct RecordLayout {
         return ValueDigest(Self.fields(of: row).first { $0.name == name }?.value ?? .null)
     }
 
-    /// Finds the record fields that hold event metadata instead of column values. The method compares sample records of
-    /// different events that all contain the same row. A field whose value differs between these records must be
-    /// metadata.
+    /// Finds the record fields that hold event metadata, such as the operation type, instead of column values.
+    ///
+    /// The method compares sample records that describe the same row with different operations, such as an insert and
+    /// an update. The column values are equal in these samples, so any field that differs must be metadata.
     private mutating func findMetadataFields() throws(ConnectError) {
         let create = samples.original.create
         let names = Self.fields(of: create.value.value[path: rowPath] ?? .null).map(\.name)

@@ -1,14 +1,19 @@
 internal import ConnectAPI
 
 /// The methods that derive sample change events from a snapshot event. Each method changes one aspect of the event,
-/// such as the row or the timestamp. Comparing the transformed samples then shows which fields of a record depend on
-/// that aspect.
+/// such as the row or the timestamp.
+///
+/// The caller passes the samples through the connector's transforms, and compares the resulting records. The fields
+/// that differ between these records depend on the changed aspect.
 extension ConnectRecord {
     /// The fields of an event's `source` that are the same in all events of a table.
     private static let constantSourceFields = ["connector", "name", "db", "schema", "table"]
     private static let connectorHeader = "__debezium.context.connectorLogicalName"
-    /// The amount that is added to a sample event's timestamps, in order to find out which fields of a record depend on
-    /// the time. The amount is more than one day even if the unit is nanoseconds, so the date always changes too.
+    /// The amount by which the timestamps of a sample event are increased. Comparing the records before and after the
+    /// increase shows which of their fields depend on the time.
+    ///
+    /// The amount must also change fields that hold only a date. It is therefore large enough to exceed one day even in
+    /// a timestamp that counts nanoseconds.
     private static let largeIncrement: Int64 = 100_000_000_000_001
 
     var createEvent: ConnectRecord { replacing(["op": .string("c")]) }

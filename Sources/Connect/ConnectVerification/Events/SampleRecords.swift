@@ -36,11 +36,11 @@ struct SampleRecords {
     /// position in the database's log.
     let withOtherMetadata: Changes
     let withOtherRow: Changes
-    /// The records for three variants of the sample insert event. Each variant changes one part of the event's origin:
-    /// the name of the connector, the database or the table. The difference between a variant's record and the original
-    /// record shows where records store that name.
+    /// Three copies of the sample insert event, converted to topic records. Each copy has one name changed: the
+    /// connector name, the database name or the table name. Comparing such a record with `original.create` shows which
+    /// part of a record contains that name.
     ///
-    /// A variant is omitted if the transforms route it to a different topic.
+    /// The array omits a copy if the transforms route that copy to a different topic.
     let otherOrigins: [(part: RecordOrigin.Part, record: ConnectRecord)]
 
     /// The topic records for four sample change events, which all write the same row:

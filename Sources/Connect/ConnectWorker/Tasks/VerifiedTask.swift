@@ -9,11 +9,11 @@ private import Synchronization
 /// delete the row.
 struct Correction {
     var records: [ProducerRecord]
-    /// For a table without a key, the hash that identifies the row. The capture task uses the hash to check whether the
-    /// row has changed since the repair of the topic began. If the row has changed, the task does not write `records`.
+    /// The hash that identifies the row in a table without a key. The capture task uses the hash to check whether the
+    /// row has changed since the repair of the topic began. If the row has changed, the task discards this correction.
     ///
-    /// The hash is nil if the row no longer exists in the table. In that case, `records` deletes the row from the
-    /// topic. Such a deletion needs no check, because it is correct both before and after a concurrent change.
+    /// The hash is nil if this correction deletes the row from the topic. A deletion needs no check, because it stays
+    /// correct even if the table changes concurrently.
     var rowHash: Int?
 }
 
@@ -34,9 +34,9 @@ final class VerifiedTask: Sendable {
 
     private struct Repair {
         let topics: Set<Identifier>
-        /// The encoded keys of the rows for which the task has captured a change since the repair began. For a row
-        /// without a key, the filter contains two hashes instead: the hash of the row before the change, and the hash
-        /// of the row after the change.
+        /// A Bloom filter with the encoded keys of the rows that the task has seen change since the repair began. If a
+        /// changed row has no key, the task inserts two hashes instead: the hash of the row before the change, and the
+        /// hash of the row after the change.
         var changedKeys = KeyFilter()
         /// True if the task has polled a truncate event since the repair began. That event may affect any row.
         var hasSeenTruncateEvent = false
@@ -66,8 +66,11 @@ final class VerifiedTask: Sendable {
 
     // MARK: The repairing thread
 
-    /// Begins a repair of `topics`. From now on, the task tracks the keys that it writes to these topics, so that the
-    /// repair does not overwrite newer changes. Returns false if another repair is running.
+    /// Begins a repair of `topics`. A repair writes records that correct the differences between the topics and their
+    /// tables. Returns false if another repair is running.
+    ///
+    /// During the repair, the task tracks the keys of the change events that it writes to these topics, so that a
+    /// correction does not overwrite a newer change.
     func beginRepair(of topics: Set<Identifier>) -> Bool {
         repair.withLock { repair in
             guard repair == nil else { return false }
@@ -107,8 +110,11 @@ final class VerifiedTask: Sendable {
     var hasQueuedRecords: Bool { repair.withLock { $0?.queue.isEmpty == false } }
     var hasUnconfirmedRecords: Bool { repair.withLock { $0?.isUnconfirmed == true } }
 
-    /// Returns the queued repair records that the task must write after `batch`. This method first marks the keys in
-    /// `batch` as changed. Repair records for changed keys are dropped, so that they cannot overwrite a newer change.
+    /// Returns the queued repair records that the task must write after `batch`. A repair record corrects a row that
+    /// differs between a table and its topic.
+    ///
+    /// This method first marks the keys in `batch` as changed. It then drops the repair records for all changed keys,
+    /// so that a repair cannot overwrite a newer change.
     ///
     /// - Parameter events: The records of the batch before the transforms and the converters.
     func repairRecords(after batch: [ProducerRecord], events: ArraySlice<SourceRecord>)
@@ -179,9 +185,9 @@ final class VerifiedTasks: Sendable {
 }
 
 extension TableChecks {
-    /// Records that every captured table may have lost a change event. The worker calls this method after it has
-    /// skipped a record because of `errors.tolerance`. All tables are affected, because the table of the skipped record
-    /// is unknown.
+    /// Records that the worker has skipped a record because of `errors.tolerance`. The worker does not know which
+    /// database table the record came from. So this method marks all of the connector's tables as possibly missing a
+    /// change event.
     func recordSkippedRecord() {
         recordLostEvents(
             in: nil, because: "The task has skipped a record because of errors.tolerance",

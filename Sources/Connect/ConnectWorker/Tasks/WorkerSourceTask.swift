@@ -38,8 +38,11 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
     private var reportedConverters: Set<String> = []
     /// The error that the status shows while the producer is stalled.
     private var stall: ConnectError?
-    /// For a capture task, the state that the task shares with the threads that verify its tables. `publishedVersion`
-    /// is the version of the `TableCheckTracker` that the task's status currently shows.
+    /// The state of table verification, which compares database tables with their topics. Only change data capture
+    /// tasks have this state.
+    ///
+    /// `task` is shared with the verification threads. `publishedVersion` identifies the verification results
+    /// (`TableCheckTracker`) that the task's status currently shows.
     private var verified: (task: VerifiedTask, publishedVersion: Int?)?
 
     init(_ control: TaskThreadControl, _ services: PluginServices) throws(ConnectError) {
@@ -209,8 +212,11 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
     }
 
     /// Publishes the verification status of each database table that this task captures. A verification compares a
-    /// table with its topic, and can write records that repair the differences. If such records were written, this
-    /// method also waits for their acknowledgement or requests the commit of their transaction.
+    /// table with its Kafka topic.
+    ///
+    /// A verification can also make the task write records that repair the topic. If such records are still
+    /// unconfirmed, a transactional task requests a commit here. Any other task waits for the brokers to acknowledge
+    /// the records.
     private func serveVerifications() throws(ConnectError) {
         guard let (connection, version) = verified else { return }
         let checks = connection.checks
@@ -256,9 +262,9 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             throw error
         }
         services.reportRetryCause(stall)
-        // A repair of the connector's topics can queue records for this task to write. The task writes queued records
-        // only after a batch of polled records. If the poll has returned nothing, create a batch with a placeholder
-        // that contains no Kafka record, so that the queued records are still written.
+        // When a topic differs from its database table, a repair queues corrected records for this task to write. The
+        // task writes them only after a batch of polled records, so an idle task would never write them. Give an idle
+        // task a placeholder batch that contains no Kafka record.
         if records.isEmpty, verified?.task.hasQueuedRecords == true {
             records = [SourceRecord(sourcePartition: [:], sourceOffset: nil, record: nil)]
         }

@@ -23,15 +23,16 @@ final class SourceScan {
         var hasOneTable = false
     }
 
-    /// The row keys that a repair of the topics must examine. For these keys, the preceding comparison of the tables
-    /// with their topics could not confirm a match. The repair skips all other keys.
+    /// The row keys that the connector examines when it repairs topics that differ from their tables. A comparison of
+    /// the tables with the topics runs before the repair. The repair examines only the keys that this comparison could
+    /// not confirm as matching.
     struct RepairScope {
         /// The keys for which the table and the topic differ, and the keys that could not be compared because their
         /// rows changed during the table scan.
         var keys = KeyFilter()
-        /// For each topic, an index of the latest record of each key. The indexes were built when the tables were
-        /// compared with the topics, before the repair. If an index shows that a key's record equals its table row, the
-        /// repair skips that key without decoding the record.
+        /// For each topic, an index of the latest record of each key. The indexes come from the comparison that found
+        /// the differences between the tables and the topics. The repair of these differences reuses the indexes to
+        /// skip the records that equal their table rows, without decoding these records.
         var indexes: [String: EncodedRowIndex] = [:]
     }
 
@@ -93,18 +94,20 @@ final class SourceScan {
                     group, because: "\(error)".masking(session.services.secrets))
             }
         }
-        // If each table has its own topic, the topic identifies the table, so the records need not contain the table's
-        // name.
+        // If no two tables can share a topic, the topic identifies the table, so the records need not contain the
+        // table's name.
         //
-        // `mayMergeTables` checks only the tables that exist now, which is sufficient. If a table is created later, its
-        // records are written after the scan began. The comparison treats such records as concurrent changes, and not
-        // as differences.
+        // It is enough to check the tables that exist now. A table that is created later writes its records after the
+        // scan began, and the comparison does not report such records as differences.
         guard try !router.mayMergeTables() else { return }
         for (name, topic) in topics { topics[name]?.hasOneTable = topic.layouts.count == 1 }
     }
 
-    /// Reads the rows of all tables that are written to one topic, and adds the rows to the comparison of these tables
-    /// with the topic. Reads no rows if the comparison is already known to be inconclusive (`canFindDifferences`).
+    /// Reads the rows of `tables`, so that the rows can be compared with the records in Kafka. All of these tables send
+    /// their change events to the same topic.
+    ///
+    /// The method skips the reading if it is already known that the comparison cannot give a reliable result (see
+    /// `canFindDifferences`).
     private func readTables(_ tables: [RoutedTable], into group: Int) throws {
         guard let samples = try deriveLayouts(of: tables, in: group) else { return }
         let layouts = samples.map(\.layout)
@@ -168,12 +171,13 @@ final class SourceScan {
         var samples: [Sample] = []
         for table in tables {
             try session.reportProgress("listing the tables")
-            // If an earlier step failed to determine the table's topic, throw that error now, even if the table has
-            // become readable since. Continuing could compare the table with the wrong topic.
+            // If `TableRouter` could not determine the table's topic, `table.topic` may be the wrong topic. Throw the
+            // router's error, even if its cause has disappeared, so that the table is not compared with that topic.
             if let failure = table.routingFailure { throw failure }
-            // Read a sample change event from the table. This read must happen after the topics' end offsets have been
-            // fetched. A later repair of the topic writes delete events that reuse the sample event's metadata, and
-            // these delete events must not appear older than the topic's existing records.
+            // Read a sample change event from the table. If the topic needs a repair later, the repair copies this
+            // event's metadata into the delete events that it writes. These delete events must not look older than the
+            // records that are already in the topic. The sample must therefore be read after the topics' end offsets
+            // have been fetched.
             let event = try reader.sampleEvent(of: table.name)
             do throws(ConnectError) {
                 let layout = try RecordLayout(
@@ -228,10 +232,10 @@ final class SourceScan {
             guard repair?.keys.mayContain(row.key) != false else { return }
             let payload = repair == nil ? [] : Correction(record, for: event).payload
             try session.comparison.add(row, to: group, payload: payload)
-            // This verdict means that an earlier row of the table has the same key. The earlier row matched its record
-            // in the topic, so it was not added to the comparison. Add the current row again in place of the earlier
-            // row, so that the comparison reports the duplicate key. The substitution is harmless, because the column
-            // values of rows with a duplicate key are not compared.
+            // The comparison detects a duplicate key only if it receives two rows with that key. Here, an earlier row
+            // had the same key, but was left out of the comparison because it matched its record in the topic. Add the
+            // current row a second time as a stand-in for the earlier row. The column values do not matter, because
+            // they are not compared for a duplicate key.
             if verdict == .duplicatesMatchedRow { try session.comparison.add(row, to: group) }
         }
         // The scan converts rows in the same way as the task does. If the conversion loses a column value, the value is

@@ -33,9 +33,9 @@ final class SourceVerification {
         let token = session.task?.checks.withState { $0.tracker.token }
         let tables = try router.selectedTables()
         if let checks = session.task?.checks {
-            // Wait until the task has written the change events of all database changes so far. Otherwise a delayed
-            // event could reach the topic after the comparison, and overwrite its key with an outdated row. The status
-            // would still show the table as verified.
+            // Before comparing, wait until the task has written the events for all database changes so far. Without the
+            // wait, an old event could reach the topic after the comparison. The topic would then have an outdated row
+            // as the latest value of a key, although the status shows the table as verified.
             try session.waitUntilStreamed(by: reader)
             try recordTopics(of: tables, in: checks)
         }
@@ -137,9 +137,9 @@ final class SourceVerification {
         try reader.markLogPosition()
         var scope = SourceScan.RepairScope(indexes: scan.indexes)
         if session.task == nil {
-            // The next step normally waits until the connector's task has caught up with the database. That wait may
-            // never end here, because the task is not running on this worker. Therefore compare the tables with their
-            // topics now. If all rows already match, the wait is unnecessary.
+            // The connector's task is not running on this worker, so it might never catch up with the database. In that
+            // case, the call of `waitUntilMarkIsReached` below would wait forever. Compare the tables with their topics
+            // first, and skip the wait if all rows already match.
             try scan.readNewRecords()
             let results = try session.compareTablesWithTopics()
             guard results.contains(where: \.hasFindings) else { return (results, scope) }
@@ -167,9 +167,9 @@ final class SourceVerification {
                     "differingRows": result.differingCount, "repairedRows": result.repairedCount,
                     "skipCause": result.skipCause ?? "",
                 ])
-            // Concurrent changes can prevent an exact count of the differing rows, or a complete repair. In that case,
-            // show the known differences in the status, and repeat the comparison after the same backoff as for a
-            // failure.
+            // Concurrent writes to a table can prevent an exact count of the differing rows, or a complete repair. In
+            // that case, show the differences that are known so far in the table's status. Also schedule another
+            // comparison, with the backoff that follows a failed comparison.
             let needsRetry =
                 token != .intermediate && result.differingCount > 0
                 && (result.hasUndecidedKeys || isRepairUnfinished || dependsOnFailedRouting(result))
@@ -199,11 +199,12 @@ final class SourceVerification {
         return result.hasFindings ? Self.undecided : .equal
     }
 
-    /// Returns true if the comparison has skipped records only because they might belong to another table. This doubt
-    /// arises when the lookup of the other table's topic has failed, so that the two tables might share a topic.
+    /// Returns true if the comparison of a table with its topic must be repeated because the topic of another table is
+    /// unknown.
     ///
-    /// Such a comparison must be repeated. The lookup may succeed the next time, because it often fails only due to a
-    /// concurrent DDL statement.
+    /// If the lookup of a table's topic fails, that table might write to the compared topic too. The comparison then
+    /// skips the records that could belong to either table. A second attempt can succeed, because the lookup often
+    /// fails only during a concurrent DDL statement.
     private func dependsOnFailedRouting(_ result: TableComparisonResult) -> Bool {
         router.isProvisional && result.skipCause == InconclusiveCause.foreignRecord.reason
     }

@@ -26,11 +26,12 @@ final class TableRouter {
         (self.session, self.reader) = (session, reader)
     }
 
-    /// True if several tables may share a topic, but only because the topic of some table is unknown. A table's topic
-    /// is unknown if the query for a sample row has failed. The query may succeed in a later verification, which can
-    /// then rule out a shared topic.
+    /// True if the router cannot tell yet whether several tables share a topic. This is the case if both conditions
+    /// hold:
     ///
-    /// The value is false once the connector's transforms have changed the topic of any table.
+    /// - The topic of some table is unknown, because the query for a sample row of that table has failed. The query may
+    ///   succeed in a later verification.
+    /// - For all other tables so far, the connector's transforms have left the topic unchanged.
     var isProvisional: Bool { hasUnroutedTable && !hasReroutedTable }
 
     /// Returns the tables that were selected for verification. The result also includes every other table that shares a

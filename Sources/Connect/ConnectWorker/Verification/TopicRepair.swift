@@ -42,9 +42,10 @@ struct TopicRepair {
         try session.waitUntilStreamed(by: reader)
         try scan.readNewRecords()
         var outcome = Outcome()
-        // Write all deletions before any rows, so that a deletion cannot remove a repaired row. A consumer can treat a
-        // deleted row and a new row as the same row although their record keys differ, for example after a column was
-        // added to the primary key.
+        // Write the deletions of surplus rows first, and the corrected rows afterward. In the opposite order, a
+        // deletion could remove a corrected row from a consumer's copy of the table. This can happen even if the two
+        // records have different keys. For example, after a column was added to the primary key, a consumer may treat
+        // the old key and the new key as the same row.
         _ = try session.compareTablesWithTopics(onDifference: { difference in
             guard difference.inTopic.count > difference.inTable.count else { return }
             let last = try Correction(payload: difference.inTopic.payload).records[0]

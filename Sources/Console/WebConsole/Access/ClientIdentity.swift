@@ -34,9 +34,9 @@ final class ClientIdentity: Sendable {
                 credentials?.httpAuthorization
             }
         }
-        // Cache the cluster state for longer on a large cluster, because each refresh requests the metadata of all
-        // partitions. The cache duration is based on `outcome.extraDelay`, which is proportional to the number of
-        // partitions.
+        // Each refresh requests the metadata of all partitions, which is expensive on a large cluster. The cached
+        // result therefore stays valid for a time that grows with the number of partitions. `outcome.extraDelay` is
+        // proportional to that number.
         health = CachedValue(
             maxAge: .seconds(2),
             isCurrent: { outcome, time in SystemClock.monotonic() - time < outcome.extraDelay * 10 }

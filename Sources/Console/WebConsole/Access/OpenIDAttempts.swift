@@ -38,10 +38,13 @@ struct OpenIDAttempts {
         try attempt(ticket: "\(now.rawValue + Self.lifetime.inMilliseconds).\(random)")
     }
 
-    /// Returns the login attempt that the provider's response with the OAuth parameter `state` belongs to.
+    /// Returns the login attempt that the browser has started, after the identity provider has redirected the browser
+    /// back.
     ///
-    /// - Throws: `login_failed` unless the browser whose cookie contains `ticket` started that login, and the login has
-    ///   neither expired nor been completed.
+    /// - Parameter ticket: The value from the browser's cookie that identifies the attempt.
+    /// - Parameter state: The OAuth parameter `state` from the provider's response.
+    /// - Throws: `login_failed` if `state` does not match `ticket`, or if the attempt has expired or is already
+    ///   complete.
     func resume(ticket: String?, state: String, now: Timestamp) throws -> Attempt {
         let attempt = try attempt(ticket: ticket ?? "")
         guard SharedBytes(utf8: state).constantTimeEquals(SharedBytes(utf8: attempt.state)),

@@ -183,8 +183,8 @@ extension APICall {
     }
 
     /// Returns the overall health and the problems that `martlet status` reports. The result also lists the partitions
-    /// that have lost, missing or corrupt records, or records that a broker has removed from the log and kept for an
-    /// operator.
+    /// whose records are lost, missing, corrupt or set aside. A record is set aside if a broker has removed it from the
+    /// log, but keeps it on disk for an operator.
     func describeStatus() async throws -> JSONValue {
         let findings = try Self.findings(of: try await identity.health.value())
         let problems = findings.filter { $0.severity > .note }

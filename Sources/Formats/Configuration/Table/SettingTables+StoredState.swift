@@ -18,8 +18,9 @@ extension SettingTables {
     private static let storedStateNames = Set(
         (clusterState + topicState).map(\.name) + [RestoreSettings.planName])
 
-    /// The definitions of the cluster-wide configs that hold Martlet's own state. The controller validates changes of
-    /// these configs against the definitions. Only a dynamic cluster-wide value of such a config has an effect.
+    /// The definitions of the cluster-wide configs in which Martlet stores internal state, such as the balancer's
+    /// progress. The controller uses the definitions to validate new values. These configs take effect only if they are
+    /// set dynamically for the whole cluster.
     @_optimize(none) static var clusterState: [Setting] {
         [
             .list(

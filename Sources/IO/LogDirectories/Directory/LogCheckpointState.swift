@@ -10,9 +10,8 @@ public struct LogCheckpointState: Hashable, Sendable {
     public var logStartOffset: Offset
     /// The offset up to which the log was compacted.
     public var cleanedUpTo: Offset
-    /// An offset below which the log's records are known to have been durable, for example according to the log
-    /// directory's write-ahead journal. This value is independent of the checkpoint files and of the log's manifest
-    /// file.
+    /// All records below this offset were durable before the log was opened. The offset comes from the write-ahead
+    /// journal of the log directory, and not from the checkpoint files or the log's manifest file.
     public var durableEnd = Offset.zero
     /// The end offset of the records that this log may have lost, or nil if no loss is suspected. The value is zero if
     /// a loss is suspected but its end offset is unknown. A loss is suspected if records are missing from the

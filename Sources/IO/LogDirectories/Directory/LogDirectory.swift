@@ -122,9 +122,9 @@ public final class LogDirectory: Sendable {
         /// True if the directory has a journal, or the subdirectory with which Martlet keeps Apache Kafka from starting
         /// (see `KafkaGuard`).
         package var wasUsedByMartlet = false
-        /// True if the log directory contains the subdirectory with which Martlet prevents Apache Kafka from starting
-        /// (see `KafkaGuard`). This subdirectory proves that Kafka has not changed the logs since Martlet wrote the log
-        /// directory's journal.
+        /// True if the log directory contains the guard (`KafkaGuard`), a subdirectory whose name makes Apache Kafka
+        /// exit at startup. If the guard exists, Kafka cannot have changed the logs since Martlet wrote the directory's
+        /// journal.
         public var hasGuard = false
         /// The clean shutdown marker with its broker epoch, or nil after an unclean shutdown.
         public var cleanShutdown: CleanShutdownFile.Marker?
@@ -228,9 +228,11 @@ public final class LogDirectory: Sendable {
         return contents
     }
 
-    /// Durably removes the clean shutdown marker and the file with the broker's last registration. The controller then
-    /// treats the broker's next registration as an unclean shutdown, and no longer assumes that the broker has all of
-    /// its records. Call this method before any change that would make a loss of records undetectable.
+    /// Durably removes the clean shutdown marker and the file with the broker's last registration. When the broker
+    /// registers again, the controller concludes that the shutdown was unclean, and that the broker may have lost
+    /// records.
+    ///
+    /// Call this method before removing evidence of lost records, for example before discarding corrupt batches.
     package func forgetRegistration() throws(LogError) {
         for name in [CleanShutdownFile.name, Self.registrationFileName] {
             try onDisk { () throws(FileError) in

@@ -1,12 +1,15 @@
 public import Model
 
-/// The state of interrupted swaps. In a *swap*, a future log replaces a partition's current log
-/// (docs/design/storage.md). The state is derived from the subdirectory names in the node's readable log directories. A
-/// broker's startup and the offline hand-over to Apache Kafka both use this type.
+/// Finds out how far an interrupted swap has progressed, from the subdirectory names in the node's readable log
+/// directories. In a *swap*, a future log replaces a partition's current log (docs/design/storage.md). This type is
+/// used when a broker starts, and when a stopped node's files are prepared for Apache Kafka.
 ///
-/// A swap first renames the old log, so that its name has the unique ID of the future log and the `-delete` suffix. The
-/// swap then renames the future log. A deleted log with the unique ID of a future log therefore proves that the future
-/// log is complete.
+/// A swap begins only when the future log is complete, and has two steps:
+///
+/// 1. Rename the current log's directory. The new name contains the future log's unique ID and ends in `-delete`.
+/// 2. Rename the future log's directory, so that it becomes the current log.
+///
+/// If a `-delete` directory has the unique ID of a future log, step 1 has happened, so that future log is complete.
 public struct SwapEvidence {
     private let deletedLogs: Set<Substring>
     private let deletedPartitions: Set<Substring>
@@ -86,8 +89,8 @@ extension LogDirectory.Contents {
         recoveryPoints[name] = row(\.recoveryPoints)
         logStarts[name] = row(\.logStarts)
         highWatermarks[name] = row(\.highWatermarks)
-        // Do not inherit the cleaner offset. The former future log may have been copied from the leader's log, so it
-        // can have uncompacted records below the cleaner offset of the replaced log.
+        // Clear the cleaner offset, because it describes only the replaced log. The new log may be a copy of the
+        // leader's log, and the leader may not have compacted up to that offset yet.
         cleanerOffsets[name] = nil
         futures.removeAll { $0.path == path }
     }

@@ -9,12 +9,13 @@ extension LogDirectory {
         return try JournalFile.status(in: path, on: fileSystem) != .hasLiveEntries
     }
 
-    /// Durably creates the `KafkaGuard` subdirectory, which keeps Apache Kafka from starting. Call this method before
-    /// the first change to a log, and before the clean shutdown marker is removed.
+    /// Durably creates the `KafkaGuard` subdirectory. Apache Kafka cannot start while this subdirectory exists. Call
+    /// this method before the first change to a log, and before the clean shutdown marker is removed.
     ///
-    /// Once the subdirectory exists, a startup treats a missing or corrupt journal as a possible loss of records. That
-    /// conclusion would be wrong if the previous process stopped cleanly or ran without a journal. In these two cases,
-    /// this method therefore first replaces a missing or corrupt journal with an empty journal.
+    /// If the previous process stopped cleanly or ran without a journal, a missing or corrupt journal is harmless. This
+    /// method replaces such a journal with an empty journal before it creates the subdirectory. Otherwise a later
+    /// startup would find the subdirectory without a valid journal, and would wrongly conclude that records may have
+    /// been lost.
     ///
     /// - Parameter salt: A random value for the header of a new journal.
     public func createGuard(salt: @autoclosure () -> UInt32) throws(LogError) {

@@ -267,9 +267,10 @@ public final class Journal: Sendable {
         }
     }
 
-    /// Performs a prepared write, which has up to three parts: a new journal header, blocks that extend the file, and a
-    /// group of entries. Does not sync the file. Returns the error of the first file write that fails. Blocks on disk
-    /// I/O.
+    /// Writes `prepared` to the journal file, without syncing the file. The data has up to three parts: a new journal
+    /// header, filler that makes the file larger, and journal entries. This method blocks on disk I/O.
+    ///
+    /// - Returns: The error of the first write that fails, or nil if all writes succeed.
     private func write(_ prepared: PreparedWrite) -> FileError? {
         let (write, header, file) = (prepared.write, prepared.header, prepared.files[0])
         do throws(FileError) {

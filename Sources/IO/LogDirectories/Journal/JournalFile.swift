@@ -123,12 +123,12 @@ public struct JournalFile: Sendable {
         return scanner.isDamaged
     }
 
-    /// Returns a copy of the header `empty` that reuses the initialized part of this file's ring buffer, so that the
-    /// file need not grow again. Returns `empty` unchanged if the journal is damaged, or if the journal's capacity or
-    /// format has changed.
+    /// Returns the header to write when the journal is emptied. Normally, the result is `empty` with the
+    /// `initializedBytes` of the current header. The file then keeps its size, and does not have to grow again. If the
+    /// journal is damaged, or if its capacity or format has changed, the result is `empty` itself.
     ///
-    /// - Parameter empty: The header of an empty journal. Its new random salt makes the old entries in the ring buffer
-    ///   invalid.
+    /// - Parameter empty: The header of an empty journal. This header has a new random salt, which invalidates the old
+    ///   entries that remain in the file.
     func keepingRing(in empty: JournalHeader) throws(LogError) -> JournalHeader {
         guard let header, header.capacity == empty.capacity, header.salt != empty.salt,
             header.initializedBytes > 0,
@@ -137,9 +137,10 @@ public struct JournalFile: Sendable {
         else { return empty }
         var kept = empty
         kept.initializedBytes = header.initializedBytes
-        // The next startup will scan the ring buffer with the header `kept`, whose start position differs from the old
-        // header's start position. Run the same scan now. Reuse the ring buffer only if the scan finds no damage and no
-        // entries.
+        // Make sure that the next startup will see an empty, undamaged journal. That startup will scan the ring buffer
+        // from the start position in the new header (`kept`), whereas the scan above used the old header's start
+        // position. So scan again with the new header, and reuse the ring buffer only if it shows no entries and no
+        // damage.
         var hasGroups = false
         return try forEachGroup(under: kept) { _ in hasGroups = true } || hasGroups ? empty : kept
     }
@@ -148,8 +149,9 @@ public struct JournalFile: Sendable {
     /// `empty.initializedBytes` bytes remain after the header. The caller must have replayed the journal's entries and
     /// synced the segments.
     mutating func reset(to empty: JournalHeader, on fileSystem: any FileSystem) throws(FileError) {
-        // Write the new header before truncating the file. The old header may state a larger size, and a journal file
-        // that is shorter than its header states counts as damaged.
+        // Write the new header before truncating the file. The header contains the expected file size, and a shorter
+        // file counts as damaged. With the opposite order, a crash could leave the old header in a file that is too
+        // short.
         try file.write([nextHeaderBlock(empty)], at: 0)
         try sync()
         let size = Int64(JournalHeader.blockSize + empty.initializedBytes)

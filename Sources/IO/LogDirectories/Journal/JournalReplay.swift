@@ -20,9 +20,9 @@ public struct JournalReplay: Sendable {
             /// after the log was deleted.
             case noManifest
             /// The partition log contradicts the journal entries in one of two ways:
-            /// - Both the log and the entries store how often the log was truncated, and the log's count is lower. The
-            ///   log may therefore be an outdated copy.
-            /// - The log has other record batches than the entries at the same file positions.
+            /// - The log's manifest counts fewer truncations of the log than the journal entries do. The log may be an
+            ///   outdated copy.
+            /// - The log and the journal entries have different record batches at the same file position.
             case conflict
         }
 
@@ -116,8 +116,9 @@ public struct JournalReplay: Sendable {
         }
     }
 
-    /// Copies the journal entries that could not be written to their partition logs into the set-aside store, which
-    /// keeps removed records for an operator. Returns the new items of that store.
+    /// Saves the journal entries that the replay could not write to their partition logs. The entries are copied to the
+    /// log directory's `SetAsideStore`, from which an operator can export their records. Returns one `SetAsideEntry`
+    /// for each element of `logs`.
     public func setAside(
         _ logs: [UnmatchedLog], now: Timestamp, random: () -> UInt64
     ) throws(LogError) -> [SetAsideEntry] {

@@ -8,8 +8,8 @@ public enum QuorumMarkerName {
     public static let dataLoss = "martlet_forgotten"
     /// The controller started with an empty metadata log, and has not caught up with a leader yet.
     public static let newVoter = "martlet_new_voter"
-    /// The marker file that shows that `martlet restore` has written the node's partition logs. Without this file,
-    /// partition logs on a node without metadata would suggest that the node has lost its metadata. The file is inside
-    /// the metadata log's own directory.
+    /// `martlet restore` has written this node's partition logs. A restored node starts with partition logs but no
+    /// metadata. This marker keeps the node from concluding that it has lost its metadata. The marker file is in the
+    /// directory of the metadata log.
     public static let restored = ".martlet_restored"
 }

@@ -73,9 +73,9 @@ public struct SetAsideEntry: Hashable, Sendable {
         time = Timestamp(milliseconds)
     }
 
-    /// Returns how long the node keeps the removed records of this entry, or nil if the node keeps them until an
-    /// operator discards them. The entry of a non-empty stray log never expires, because Apache Kafka does not delete
-    /// stray logs either.
+    /// Returns how long the node keeps these set-aside records, or nil if it keeps them until an operator discards
+    /// them. The records of a stray log never expire, because Apache Kafka does not delete stray logs either. An empty
+    /// stray log expires normally.
     ///
     /// - Parameter configured: The value of `log.set.aside.retention.ms`, or nil for no limit.
     public func retention(configured: Duration?) -> Duration? {

@@ -1,12 +1,14 @@
 /// The node's assessment of whether the records of a set-aside entry were committed.
 public enum SetAsideImpact: String, Hashable, Sendable, CaseIterable {
     /// Records were lost: segment files or the journal were missing at startup, and the replica then became the leader
-    /// without these records. A set-aside entry normally holds a copy of records that were removed from a log. An entry
-    /// with this impact holds no records, and exists only to report the loss.
+    /// without these records.
+    ///
+    /// In the other cases of this enum, the `SetAsideEntry` preserves data that was removed from a log. In this case
+    /// there is no data to preserve, so the entry only reports the loss.
     case lost
-    /// Committed records may have been removed from the log. Either there is evidence that the removed records were
-    /// committed, or an unclean leader election may have discarded committed records. The partition may no longer have
-    /// these records.
+    /// The removed records count as committed, so the partition may have lost committed data. This case applies if
+    /// there is evidence that the records were committed, or if they may have been discarded by an unclean leader
+    /// election.
     case committed
     /// The node cannot prove that the records were uncommitted. This is normal after a leader crashes while it has
     /// unacknowledged writes.

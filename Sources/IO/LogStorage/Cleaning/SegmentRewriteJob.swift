@@ -110,12 +110,12 @@ public final class SegmentRewriteJob: Sendable {
             do throws(LogError) {
                 if case .ready(let group, _) = try outcome.get() {
                     state.isSwapPrepared = true
-                    // Record in the log's manifest file that the old segments are about to be replaced, so that
-                    // recovery does not report the replacement as data loss.
+                    // Record in the log's manifest file that the old segments are about to be replaced. Otherwise,
+                    // recovery after a crash would mistake the replacement for data loss.
                     //
-                    // Skip this step for a repair that only restores lost records (`producers` is then set). Such a
-                    // repair changes no synced bytes, and recovery must still detect the loss if the broker crashes
-                    // during the repair.
+                    // Skip this step for a repair that only adds lost records back to the log (`group.producers` is
+                    // then non-nil). Such a repair leaves the existing synced bytes unchanged. If the broker crashes
+                    // before the repair finishes, the records are still missing, and recovery must report them.
                     if group.producers == nil { try manifest.beginSwap(of: group.offsets) }
                     try group.prepareSwap(on: fileSystem)
                 }

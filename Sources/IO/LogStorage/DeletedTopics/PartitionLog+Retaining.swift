@@ -14,9 +14,9 @@ extension PartitionLog {
     ) throws(LogError) -> (path: String, state: DeletedLogState)? {
         guard isOnDisk else { return nil }
         var state = DeletedLogState(of: self, highWatermark: highWatermark)
-        // Use the offsets that the manifest file still has from an earlier deletion of this topic, if these offsets are
-        // higher. They remain in the file if a crash interrupted the undeletion of the topic. After such a crash, the
-        // log was opened without its checkpointed offsets, so its current offsets may be too low.
+        // The manifest file can still hold offsets from an earlier deletion of this topic, if a crash interrupted the
+        // topic's undeletion. After such a crash, the log was opened without its checkpoints, so its current offsets
+        // may be too low. For each offset, use the higher of the stored value and the current value.
         if let earlier = local.manifest.head.retained, earlier.logEndOffset == state.logEndOffset {
             state.logStartOffset = max(state.logStartOffset, earlier.logStartOffset)
             state.cleanedUpTo = max(state.cleanedUpTo, earlier.cleanedUpTo)
@@ -58,10 +58,9 @@ extension PartitionLog {
             try DeletedLogState.read(in: path, on: fileSystem)
         }
         guard state == nil else { return (id, name, state) }
-        // When a topic is deleted, each log saves its offsets (`DeletedLogState`) in its manifest file. This log lacks
-        // these offsets, for example because of a power failure. Keep the log anyway, so that the topic can be
-        // undeleted. The only condition is that `partition.metadata` and the directory's name contain the same topic
-        // ID.
+        // The log's manifest file should contain the offsets that the log had when its topic was deleted
+        // (`DeletedLogState`). These offsets are missing, for example because of a power failure. The topic can still
+        // be undeleted, so keep the log if `partition.metadata` has the same topic ID as the directory's name.
         do throws(LogError) {
             return try PartitionMetadataFile(in: path, on: fileSystem).read() == id
                 ? (id, name, nil) : nil

@@ -1,8 +1,8 @@
 internal import Model
 internal import Ports
 
-/// The logs of one directory that have been recovered and closed to make the directory ready for Apache Kafka (see
-/// `OfflineHandOver`). Also holds the entries of these logs for the checkpoint files.
+/// The logs of one log directory that `OfflineHandOver` has recovered and closed, so that Apache Kafka can take over
+/// the directory. This type also collects the offsets that must be written to the directory's checkpoint files.
 struct ClosedLogs {
     private let directory: LogDirectory
     private let contents: LogDirectory.Contents
@@ -36,8 +36,9 @@ struct ClosedLogs {
         guard log.topicID != nil else {
             log.closeWithoutSync()
             unusableLogs.append((name, path))
-            // The topic ID becomes durable with the log's first sync. A missing topic ID therefore prevents handing the
-            // directory over to Apache Kafka only if the log has been synced before.
+            // A log's first sync makes its topic ID durable, so a log that was never synced can lack the ID after a
+            // crash. In any other log, a missing topic ID is a problem that blocks the hand-over of the directory to
+            // Apache Kafka.
             if !contents.wasNeverSynced(name) { obstacles.append(.missingTopicID(name)) }
             return
         }

@@ -4,18 +4,17 @@ internal import Ports
 /// The last step in making a log directory ready for Apache Kafka. Both a clean shutdown and the offline commands
 /// perform this step.
 extension LogDirectory {
-    /// Removes the `KafkaGuard` subdirectory, which prevents Apache Kafka from starting on the log directory. If the
-    /// log directory is not ready for Kafka, this method keeps the subdirectory and returns the reasons. Blocks on disk
+    /// Allows Apache Kafka to start on the log directory, by removing the `KafkaGuard` subdirectory. If the log
+    /// directory is not ready for Kafka, this method keeps the subdirectory and returns the reasons. Blocks on disk
     /// I/O.
     ///
     /// The caller must have closed the logs, written the checkpoint files and emptied the journal.
     ///
-    /// - Parameters:
-    ///   - closedLogs: The logs that the caller has closed. The set includes the future logs of suspended moves between
-    ///     log directories.
-    ///   - known: The problems that the caller has already found in the closed logs. Any such problem means that the
-    ///     log directory is not ready for Kafka.
-    ///   - directories: The paths of the node's readable log directories.
+    /// - Parameter closedLogs: The logs that the caller has closed. If a replica's move between log directories is
+    ///   suspended, the set also includes that replica's future log.
+    /// - Parameter known: The problems that the caller has already found in the closed logs. Any such problem means
+    ///   that the log directory is not ready for Kafka.
+    /// - Parameter directories: The paths of the node's readable log directories.
     public func removeGuard(
         afterClosing closedLogs: Set<TopicPartition>, unless known: [HandOverObstacle],
         among directories: [String]
@@ -23,8 +22,8 @@ extension LogDirectory {
         var obstacles = known
         for (name, logPath) in try Self.logs(in: path, on: fileSystem) {
             if logPath == path(of: name) {
-                // A log that the caller has not closed blocks the hand-over to Kafka. The exception is a log in an old,
-                // unsupported message format, because Martlet never changes such a log.
+                // Apache Kafka must not start on this directory unless the caller has closed every log. A log in an
+                // old, unsupported message format does not have to be closed, because Martlet never changes such a log.
                 guard !closedLogs.contains(name),
                     try !ReadOnlyLog(in: logPath, on: fileSystem).usesLegacyFormat()
                 else { continue }

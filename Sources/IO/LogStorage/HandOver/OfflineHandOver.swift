@@ -72,9 +72,10 @@ public struct OfflineHandOver {
         forEachPendingDirectory { run, directory, id throws(LogError) in
             try run.replayJournal(of: directory, id)
         }
-        // Finish replacing old logs with their future logs in all log directories before removing any old log. A
-        // replacement begins by renaming the old log's directory, and that renamed directory is the only proof that the
-        // future log is complete.
+        // Complete the interrupted replica moves and log rebuilds in all log directories first, and remove old logs
+        // only afterwards. Both operations write a future log, and rename the old log's directory once the future log
+        // is complete. Removing the renamed directory too early would destroy the only proof that the future log is
+        // complete.
         forEachPendingDirectory { run, directory, _ throws(LogError) in
             try run.completeSwaps(in: directory)
         }
@@ -246,8 +247,11 @@ public struct OfflineHandOver {
         }
     }
 
-    /// Moves all stray logs into the set-aside store, which keeps removed records for an operator. Apache Kafka opens
-    /// stray logs, so a partly written file in a stray log would make Kafka take the log directory offline.
+    /// Moves all stray logs into the set-aside store, which keeps removed records for an operator. A stray log belongs
+    /// to a replica that is not assigned to this broker, but whose deletion was never requested.
+    ///
+    /// Apache Kafka would open the stray logs, and would take the log directory offline if one had a partly written
+    /// file.
     private func setAsideStrayLogs(in directory: LogDirectory) throws(LogError) {
         let store = SetAsideStore(in: directory.path, on: directory.fileSystem)
         _ = try onDisk { () throws(FileError) in
@@ -255,8 +259,8 @@ public struct OfflineHandOver {
         }
     }
 
-    /// Removes the files of the `-delete` logs, as a broker's startup does, except for the logs that are kept so that
-    /// their topic can be undeleted. Apache Kafka would otherwise open the `-delete` logs at its startup.
+    /// Removes the log directories with the suffix `-delete`, so that Apache Kafka does not open them at its startup.
+    /// Like a broker's startup, this method keeps the logs that are retained so that their topic can be undeleted.
     private func removeDeletedLogs(_ paths: [String], on fileSystem: any FileSystem)
         throws(LogError)
     {

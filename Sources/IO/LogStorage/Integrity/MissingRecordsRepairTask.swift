@@ -5,12 +5,13 @@ internal import ProducerState
 internal import Records
 
 /// The state machine that restores a log's missing records by writing another replica's batches to a new segment
-/// (docs/design/storage.md). The new segment is added to the log in the same way as a compacted segment, so its
-/// transaction index becomes durable together with its batches.
+/// (docs/design/storage.md). The task accepts these batches only if they have a record for every offset.
 ///
-/// The task accepts the other replica's batches only if they have a record for every offset. One task writes at most
-/// `segment.bytes`, so it may restore only a part of the missing records. The log keeps an empty placeholder segment
-/// for the offsets that are still missing.
+/// The new segment's batches and its transaction index must become durable together. To ensure this, the task swaps the
+/// segment into the log with the procedure that compaction uses.
+///
+/// One task writes at most `segment.bytes`. If records are still missing after that, the log keeps an empty placeholder
+/// segment for their offsets.
 struct MissingRecordsRepairTask: SegmentRewriteTask {
     private enum Phase {
         case awaitingBatches
@@ -34,11 +35,11 @@ struct MissingRecordsRepairTask: SegmentRewriteTask {
     /// The next offset to write.
     private(set) var verifiedUpTo: Offset
 
-    /// Creates a task that restores a range of missing records.
+    /// Creates a task that restores a range of missing records from another replica.
     ///
     /// - Parameter placeholder: The segment that stands in for the missing records in the log.
-    /// - Parameter isCompacted: True if compaction may have removed some of the missing records from this log. The task
-    ///   then rejects the batches of other replicas, because these batches could bring back keys that were deleted
+    /// - Parameter isCompacted: True if this log's compaction may already have processed the missing range. In that
+    ///   case, another replica's batches could bring back deleted keys, so the task refuses to copy them
     ///   (docs/design/storage.md).
     init(
         _ placeholder: Segment, logStart: Offset, isCompacted: Bool, epochs: LeaderEpochCache,

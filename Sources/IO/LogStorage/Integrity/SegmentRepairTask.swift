@@ -70,9 +70,9 @@ struct SegmentRepairTask: SegmentRewriteTask {
     /// The last batch read from the local segment, which is not written yet. The repair writes it once the next batch
     /// is found not to overlap its offsets.
     private var held: RecordBatchView?
-    /// A checksum of the base offsets and leader epochs of the batches that the repair has written. The checksum
-    /// includes only the batches in those parts of the segment that have offset gaps. `finish` compares this checksum
-    /// with the checksum that the log's manifest file stores for the same parts.
+    /// A checksum of the base offsets and leader epochs of the batches that the repair has written so far. It covers
+    /// only the sparse spans, which are the runs of batches that have offset gaps. The log's manifest file stores a
+    /// checksum for each sparse span, and `finish` verifies this value against their sum.
     private var sparseDigest: UInt64 = 0
 
     /// - Parameters:
@@ -177,9 +177,9 @@ struct SegmentRepairTask: SegmentRewriteTask {
         let start = scanner.position
         var scanner = scanner
         var lost = suspect.map { [CorruptBatchIdentity($0)] } ?? []
-        // The expected base offset of the next batch, or nil if it is unknown. The loop computes this offset by adding
-        // the number of offsets in each batch. The result is reliable only while the batches have no offset gaps and
-        // pass their CRC check, which covers that number.
+        // The expected base offset of the next batch, or nil if it is unknown. The loop advances this value by the
+        // offset count in each batch's header. The value becomes nil if a batch fails its CRC check, because the count
+        // may then be corrupt. It also becomes nil if there may be an offset gap between the batches.
         var nextOffset: Offset? = suspect?.nextOffset ?? expected
         while lost.count <= Self.maxCorruptBatches, let corruptHeader = try scanner.header() {
             let batch = try scanner.batch(corruptHeader)

@@ -58,10 +58,13 @@ public struct JournalRecovery: Sendable {
                 continue
             }
             if log.cause == .noManifest {
-                // A log syncs its topic ID to its directory before it writes its first journal entry. If the directory
-                // has no topic ID, the partition was therefore normally recreated after these journal entries were
-                // written. Skip the entries in that case, unless the checkpoint files show that the partition had
-                // records.
+                // Skip the journal entries if the log no longer needs them, or if they belong to an earlier topic with
+                // the same name.
+                //
+                // A log syncs its topic ID to its directory before it writes its first journal entry. A directory
+                // without a topic ID has thus written no entries, and normally belongs to a recreated partition.
+                // However, if the checkpoint files show that the partition had records, assume that the entries belong
+                // to this log.
                 guard recoveryPoints[name] ?? .zero < end,
                     try topicID(ofLogAt: path).map({ $0 == log.source.topicID }) ?? isCheckpointed,
                     try !ReadOnlyLog(in: path, on: fileSystem).reaches(end)
@@ -75,8 +78,8 @@ public struct JournalRecovery: Sendable {
     /// Replays journal entries into the logs that have lost their manifest file. A log receives only the entries that
     /// have its topic ID and that were written after its last truncation.
     ///
-    /// The replay would be unsafe if Apache Kafka had removed the manifest or truncated the log. That cannot have
-    /// happened, because a `KafkaGuard` has prevented Kafka from starting on this log directory.
+    /// The replay is safe only if Apache Kafka has not changed the logs since the entries were written. The
+    /// `KafkaGuard` subdirectory guarantees this, because Kafka cannot start on a log directory that contains it.
     private mutating func continueLogsWithoutManifest() throws(LogError) {
         var logs: [JournalEntry.Source: LastSegmentReplay] = [:]
         for log in replay.unmatchedLogs where log.cause == .noManifest {
@@ -143,8 +146,8 @@ public struct JournalRecovery: Sendable {
             + "that their logs lack and that do not fit those logs"
     }
 
-    /// Updates `state`, with which the log at `path` will be opened, from the journal. The journal shows up to which
-    /// offset the log was durable, and whether the log may have lost acknowledged records.
+    /// Adds to `state` what the journal knows about the log at `path`: the offset up to which the log was durable, and
+    /// whether the log may have lost acknowledged records. The caller then uses `state` to open the log.
     public func addEvidence(aboutLogAt path: String, to state: inout LogCheckpointState) {
         state.durableEnd = max(state.durableEnd, replay.durableEnds[path] ?? .zero)
         if let end = strandedEnds[path] { state.lostEnd = max(state.lostEnd ?? .zero, end) }

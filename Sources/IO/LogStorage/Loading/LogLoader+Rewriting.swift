@@ -3,19 +3,20 @@ internal import Model
 internal import Ports
 internal import Records
 
-// The rule for the bytes that a process inherits from its predecessor (docs/design/storage.md): only a successful sync
-// of bytes that this process has written proves that they are durable.
+// After a restart, a sync alone does not make the bytes that the previous process wrote durable
+// (docs/design/storage.md).
 //
-// When a sync fails, Linux keeps the pages in the page cache and marks them clean. After a restart without a reboot,
-// reads return these pages, and a sync succeeds without writing them. Recovery cannot know whether a sync has failed.
-// Recovery therefore rewrites all bytes that no earlier sync is known to have covered, and the log's first flush syncs
-// these bytes.
+// A sync of the previous process may have failed. In that case, Linux keeps the unwritten pages in the page cache and
+// marks them clean. The new process can read these pages, but its own syncs succeed without writing them. Recovery
+// cannot detect this situation, so it writes all bytes again that are not known to be synced. The log's first flush
+// then syncs these bytes.
 
-/// The writer that log recovery uses for valid batches that may never have been synced to disk. It writes each such
-/// batch again at the same position in the segment file, so that the next sync makes the batch durable.
+/// Rewrites the valid batches that log recovery has found and that may not be on disk yet. Each batch is written to its
+/// existing position in the segment file, so that the next sync makes the batch durable.
 ///
-/// The writer uses the bytes that the `LogScanner` has verified, and does not read the file again. A second read could
-/// return different bytes, because the kernel may evict a clean page from the page cache at any time.
+/// The rewriter writes the bytes that `LogScanner` has already read and verified. Reading the file again would be
+/// unsafe: the verified bytes may exist only in the page cache, and after an eviction a read would return different
+/// bytes from the disk.
 struct BatchRewriter {
     private let file: any File
     private let provenEnd: Offset
@@ -47,19 +48,20 @@ struct BatchRewriter {
 }
 
 extension LogLoader {
-    /// Rewrites the log's auxiliary files, such as the leader epoch checkpoint, because their last sync may have
-    /// failed. The method does not rewrite the segments. It also skips these files:
+    /// Rewrites the log's auxiliary files, such as the leader epoch checkpoint, after an unclean shutdown. A sync of
+    /// these files may have failed before the shutdown, so their contents may exist only in the page cache.
     ///
-    /// - Files that describe only offsets below `recoveryPoint`, because a completed checkpoint has synced them.
-    /// - The transaction indexes, because recovery rebuilds their entries above the recovery point.
-    /// - The offset index and the time index of the active segment, because the log never assumes that they are
-    ///   durable.
+    /// The method skips the segments, and also these files:
+    ///
+    /// - Files that describe only offsets below `recoveryPoint`. A completed checkpoint has synced these files.
+    /// - The transaction indexes. Recovery rebuilds their entries above the recovery point.
+    /// - The offset index and the time index of the active segment. The log does not need these files to be durable.
     func rewriteUnprovenFiles(_ examined: [Examined], recoveryPoint: Offset) throws(LogError) {
         guard !history.wasCleanShutdown else { return }
         local.manifest.requireRewriteOfHead()
-        // If the log has no recovery point, its `partition.metadata` file may never have been synced. Rewrite the file,
-        // so that the next sync writes it to disk. The log's first flush reopens the file to sync it, so the file need
-        // not stay open here.
+        // If the log has no recovery point, its `partition.metadata` file may not be on disk yet. After a failed sync,
+        // the kernel can treat the file's pages as clean, so another sync alone would write nothing. Rewrite the file
+        // to make its pages dirty again. The log's first flush will reopen and sync the file.
         if recoveryPoint == .zero { try rewrite(PartitionMetadataFile.name) }
         var names: [String] = []
         let end = examined.last?.scan.end.offset ?? .zero
@@ -69,8 +71,9 @@ extension LogLoader {
         }
         for item in examined where item.scannedFrom != nil {
             let base = item.task.baseOffset
-            // The producer snapshot at the segment's base offset may not have reached the disk, so rewrite and sync it.
-            // Once the earlier segments are deleted, their producer state exists only in that snapshot.
+            // Write the producer snapshot at this segment's base offset again and sync it, because it may not have
+            // reached the disk. The snapshot must be durable: after the earlier segments are deleted, it is the only
+            // source of the producer state at this offset.
             if base >= recoveryPoint, log.snapshots.contains(base) {
                 names.append(SegmentFileName(base, .producerSnapshot).description)
             }

@@ -8,8 +8,8 @@ internal import Replication
 /// The steps of recovery that change or remove batches. Each step first copies the old bytes to the set-aside store,
 /// which keeps removed data for an operator.
 extension LogLoader {
-    /// Applies the `RemovalPolicy` to records that recovery is about to remove. Returns true if a copy of the records
-    /// must be kept in the set-aside store for an operator. Call this method before the log changes.
+    /// Applies the `RemovalPolicy` to records that log recovery is about to remove. Returns true if the caller must
+    /// save a copy of the records, so that an operator can export them later. Call this method before changing the log.
     ///
     /// - Parameter offsets: The offsets of the records, or nil for bytes that contain no valid batch.
     @discardableResult
@@ -45,11 +45,12 @@ extension LogLoader {
         let offsets = end.flatMap { $0 > point.offset ? point.offset..<$0 : nil }
         let reason: RemovalReason = isLoss ? .corruption : .tornWrite(hasValidBatches: end != nil)
         if !removed.isEmpty || !moved.isEmpty, decideRemoval(of: offsets, reason) {
-            // Save the truncated bytes in a file for an operator. The later segments are moved into the same directory.
+            // Keep the removed data for an operator: save the truncated bytes in a new file, and move the later
+            // segments into the same directory.
             //
-            // The file is named after the offset `first`, and each segment is named after its base offset.
-            // `point.offset` may be corrupt, so keep `first` below these base offsets. The names could otherwise
-            // collide.
+            // Each of these files is named after its first offset. The new file normally starts at `point.offset`, but
+            // a corrupt value could equal the base offset of a moved segment. To keep the names distinct, limit the new
+            // file's offset (`first`) to a value below the moved segments.
             let first = max(
                 point.segment,
                 min(point.offset, moved.first.map { $0.baseOffset - 1 } ?? point.offset))
@@ -88,11 +89,11 @@ extension LogLoader {
 
     // MARK: Logs without another replica
 
-    /// Corrects corrupt batch headers whose original bytes can be derived from the manifest or from the neighboring
-    /// batches. Returns true if a file has changed.
+    /// Repairs corrupt batch headers. Returns true if a file has changed.
     ///
-    /// A flipped bit can also be found by testing which change makes the batch pass its CRC check. Such a correction is
-    /// a guess, so this method applies it only if an operator has accepted data loss.
+    /// The correct bytes normally come from the log's manifest file or from the neighboring batches. They can also be
+    /// guessed, by flipping single bits until the batch passes its CRC check. This method applies a guessed repair only
+    /// if an operator has accepted data loss.
     func correctHeaders(_ examined: [Examined]) throws(LogError) -> Bool {
         guard mayCorrect, policy == .keepAll else { return false }
         for item in examined where !item.corrections.isEmpty {
@@ -140,8 +141,8 @@ extension LogLoader {
         return !replacements.isEmpty
     }
 
-    /// Returns the empty batches and abort markers that replace the corrupt range `damage`. Returns nil if the range
-    /// may be replaced only after an operator has accepted the data loss.
+    /// Returns the empty batches and abort markers that replace the corrupt range `damage`. Returns nil if the
+    /// replacement needs an operator's consent to the data loss, and the operator has not given that consent.
     private func substitutes(for damage: SegmentDamage, in segment: Segment) throws(LogError)
         -> [RecordBatchView]?
     {
@@ -190,8 +191,9 @@ extension LogLoader {
         try local.manifest.beginSwap(of: segment.offsets)
         // Remove the offset index, because its byte positions are not valid for the rewritten segment file.
         try log.removeIfPresent(segment.path(.offsetIndex))
-        // The new batches may abort transactions, so the transaction index must be rebuilt. Replace the index with a
-        // single byte, because the loader rebuilds an index of an invalid size, even after a crash.
+        // The new batches may abort transactions, so the transaction index is outdated. Replace the index with a
+        // one-byte file. That size is invalid, which makes the loader rebuild the index. The file is on disk, so the
+        // rebuild also happens if the broker crashes first.
         let index = AtomicFile(fileSystem: fileSystem, path: segment.path(.transactionIndex))
         try onDisk { () throws(FileError) in try index.replace(with: [0]).close() }
         try syncing { () throws(FileError) in try fileSystem.rename(temporary, to: path) }

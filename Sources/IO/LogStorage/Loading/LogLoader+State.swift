@@ -32,9 +32,10 @@ extension LogLoader {
             return try log.truncateFully(andStartAt: log.logStartOffset, now: now)
         }
         try restoreOffsets(evidence, recoveryPoint: recoveryPoint)
-        // Decide whether to verify the transaction indexes for which the manifest has no digest. Verify them if the log
-        // has a manifest, or if its manifest was lost. A log that Apache Kafka wrote last is not expected to have a
-        // manifest. Trust the indexes of such a log, so that startup need not read the whole log.
+        // A transaction index is normally checked against its checksum in the log's manifest file. Decide what to do
+        // with an index that has no such checksum. If the log has a manifest or has lost it, verify the index by
+        // reading the log. Otherwise, the log comes from Apache Kafka, which writes no manifests. Trust the indexes in
+        // that case, so that startup need not read the whole log.
         let verifiesUnclaimedIndexes =
             evidence.manifest != nil || log.recoveryReport.manifestDamage != nil
         try restoreProducers(
@@ -93,13 +94,15 @@ extension LogLoader {
         return before
     }
 
-    /// Returns true if `epochs`, which come from the leader epoch checkpoint file, contradict the log below `limit`.
+    /// Returns true if the leader epoch checkpoint file disagrees with the part of the log below `limit`. `epochs` is
+    /// the content of that file.
     ///
-    /// This method compares `epochs` with the leader epochs in the log's manifest file. However, the manifest has no
-    /// epochs for compacted segments, or for segments that were recovered without a manifest.
+    /// The method first compares `epochs` with the leader epochs that the log's manifest file lists for each segment.
     ///
-    /// If the log has such segments and the checkpoint file has no checksum, this method also checks some batch
-    /// headers. It reads the headers around each epoch's start offset, and the last headers below `limit`.
+    /// The manifest lists no epochs for a segment that was compacted, or that was recovered without a manifest. If such
+    /// a segment exists and the checkpoint file has no checksum, the method also compares `epochs` with a sample of
+    /// batch headers. The sample consists of the headers near each epoch's start offset, and the last headers below
+    /// `limit`.
     private func isContradicted(_ epochs: LeaderEpochCache, below limit: Offset) throws(LogError)
         -> Bool
     {
@@ -116,8 +119,9 @@ extension LogLoader {
                     try segment.headers(around: boundary)
                 }
             }
-            // If the leader epochs in the batch headers decrease, a batch header is corrupt, so these headers cannot
-            // disprove the checkpoint file. The background log scrubber reports the corrupt batch later.
+            // Leader epochs never decrease in a valid log. If they decrease here, one of the headers is corrupt, so do
+            // not use these headers to judge the leader epoch checkpoint. The background scan of the log reports the
+            // corrupt batch later.
             let batchEpochs = headers.map(\.partitionLeaderEpoch)
             if batchEpochs == batchEpochs.sorted(),
                 headers.contains(where: { $0.baseOffset < limit && !matchesEpochCache($0, epochs) })
@@ -202,9 +206,9 @@ extension LogLoader {
         }
     }
 
-    /// Lowers the recovery point to the first corrupt batch that waits for a repair from another replica. Corrupt
-    /// ranges are not stored, so the next startup must scan that batch again. Otherwise the replica would join the ISR
-    /// with the corrupt batch.
+    /// Lowers the recovery point to the first corrupt batch, so that the next startup scans that batch again. The batch
+    /// stays in the log until it is repaired from another replica, and the broker does not store which batches are
+    /// corrupt. Without a new scan, the restarted replica would consider the batch intact and join the ISR.
     ///
     /// This method ignores the segments that end below the recovery point. The cleaner may have compacted these
     /// segments, and compacted segments must stay below the recovery point. Apache Kafka does not verify these segments
@@ -224,11 +228,12 @@ extension LogLoader {
         guard log.configuration.tracksProducers else { return }
         let findings = Dictionary(
             uniqueKeysWithValues: examined.map { ($0.segment.baseOffset, $0) })
-        // The recovery scan has removed the transaction index entries of all batches that it read. Replaying the
-        // producer state restores only the entries from `replayStart` on. If the scan of a segment began below
-        // `replayStart`, that segment's index must therefore be rebuilt separately.
+        // Restore the producer state by replaying the batches from `replayStart` on. `replayStart` lies after all
+        // offset ranges whose records may be missing.
         //
-        // The replay cannot start before the end of the last offset range whose records may be missing.
+        // The replay also restores the transaction index entries, which recovery removed for every batch that it
+        // scanned. If recovery scanned a segment's batches below `replayStart`, the replay does not restore all entries
+        // of that segment. Rebuild the transaction indexes of these segments first.
         let replayStart = max(
             tailStart, local.segments.last(where: \.isMissing)?.nextOffset ?? .zero,
             log.unconfirmedGaps.last?.upperBound ?? .zero)
@@ -241,9 +246,9 @@ extension LogLoader {
             let entries = try segment.transactionIndex.transactions()
             guard let claims = findings[segment.baseOffset]?.task.claims, claims.end.position > 0
             else {
-                // The log's manifest file has no digest of this segment's transaction index. This happens, for example,
-                // if the manifest was lost or a compaction was interrupted. The only way to verify the index is then to
-                // replay the batches.
+                // The log's manifest file has no digest with which to verify this segment's transaction index. For
+                // example, the manifest was lost, or a compaction was interrupted. If the index must be verified, the
+                // only way is to rebuild it from the segment's batches.
                 return verifiesUnclaimedIndexes && canRebuildIndex(of: segment)
             }
             let claimed = entries.prefix { $0.lastOffset < claims.end.offset }

@@ -107,10 +107,9 @@ struct LogScanner {
         guard header.baseOffset > point.offset else { return true }
         guard claim != nil || header.nextOffset <= task.gapEnd else { return false }
         // This batch follows an offset gap. Either the gap is real, or corruption has increased the batch's base
-        // offset. To tell these cases apart, compare this batch with the next batch:
-        //
-        // - If the batches overlap only because of the gap, this batch is corrupt. Reject this batch.
-        // - If they would overlap even without the gap, the next batch is corrupt. Accept this batch.
+        // offset. Reject the batch if the next batch starts before this batch's end, but would fit if this batch were
+        // moved back to close the gap. If the next batch would overlap even the moved batch, the next batch is the
+        // corrupt one, so accept this batch.
         let following = try search.validHeader(at: point.position + header.sizeInBytes)
         let overlapped = consecutiveEnd(of: header)..<header.nextOffset
         return !overlapped.contains(following?.baseOffset ?? header.nextOffset)
@@ -184,13 +183,13 @@ struct LogScanner {
         return try assessInvalidBytes(claim)
     }
 
-    /// Returns a `Fault` for a corrupt range that starts at the scanner's current position. Returns nil if the range
-    /// would end outside the segment or beyond the end of `claim`.
+    /// Returns a `Fault` that marks the bytes from the scanner's current position up to `position` as corrupt. Returns
+    /// nil if this range would end outside the segment or beyond the end of `claim`.
     ///
-    /// - Parameter position: The byte position at which the range ends.
-    /// - Parameter offset: The offset at which the range ends.
-    /// - Parameter claim: The manifest file's entry for the scanner's position. The entry describes a sequence of
-    ///   batches that were synced to disk.
+    /// - Parameter position: The byte position at which the corrupt range ends.
+    /// - Parameter offset: The log offset at which the corrupt range ends.
+    /// - Parameter claim: The consecutive batches that the log's manifest file lists as synced at the scanner's current
+    ///   position, if any.
     private func damage(upTo position: Int, _ offset: Offset, _ claim: LocatedSpan?) -> Fault? {
         guard offset > point.offset, isWithinSegment(offset),
             position <= claim?.end.position ?? position,
@@ -201,17 +200,17 @@ struct LogScanner {
     }
 
     /// Returns a `Fault` that marks everything from the scanner's position to the end of `claim` as corrupt. Returns
-    /// nil if `claim` extends beyond the end of the segment file.
+    /// nil if `claim` is nil or extends beyond the end of the segment file.
     ///
-    /// - Parameter claim: The consecutive batches that the log's manifest file lists as synced at the scanner's
-    ///   position.
+    /// - Parameter claim: The entry of the log's manifest file that covers the scanner's position. The entry describes
+    ///   a range of batches that were synced to disk.
     private func damage(upToEndOf claim: LocatedSpan?) -> Fault? {
         guard let claim, claim.end.position <= search.end else { return nil }
         return damage(upTo: claim.end.position, claim.end.offset, claim)
     }
 
-    /// Classifies the damage of a batch that passes its CRC check but does not fit its place in the log. Only the
-    /// batch's base offset or its leader epoch can be corrupt, because the CRC does not cover these fields.
+    /// Classifies the damage of a batch that has a valid CRC, but an unexpected base offset or leader epoch. The CRC
+    /// does not cover these two fields, so they can be corrupt while the rest of the batch is intact.
     private mutating func assessMisplaced(
         _ header: RecordBatchHeader, _ claim: LocatedSpan?
     ) throws(LogError) -> Fault {
@@ -244,9 +243,9 @@ struct LogScanner {
             }
             return fault
         }
-        // If this batch follows an offset gap that the log's manifest file does not record, treat the batch as a torn
-        // write. Such a batch was never acknowledged, because the log records a gap before it acknowledges the batch
-        // after that gap.
+        // Treat this batch as a torn write if it follows an offset gap that is missing from the log's manifest file.
+        // The broker always writes a gap to the manifest before it acknowledges the batch after the gap. This batch was
+        // therefore never acknowledged.
         if claim == nil, header.baseOffset > point.offset, header.nextOffset > task.gapEnd,
             header.nextOffset <= followingOffset ?? header.nextOffset
         {
@@ -328,8 +327,8 @@ struct LogScanner {
 
     /// Returns true if a disk sector between the start of the invalid batch and `end` contains only zeros.
     ///
-    /// If the batch starts in the middle of a sector, the bytes before the batch are not checked. The rest of that
-    /// first sector counts only if it is long enough to include the batch's whole length field.
+    /// If the batch starts in the middle of a sector, this method checks only the part of that sector that belongs to
+    /// the batch. If that part is too short to include the batch's whole length field, the method skips the sector.
     private func hasZeroedSector(upTo end: Int) throws(LogError) -> Bool {
         var part = point.position..<Self.sectorEnd(after: point.position)
         while part.upperBound <= end {
@@ -339,13 +338,13 @@ struct LogScanner {
         return false
     }
 
-    /// Returns true if a power failure can explain the invalid batch. That is the case if the file ends within the
-    /// batch. It is also the case if the bytes up to `end` include part of a sector that was never written and
-    /// therefore reads as zeros.
+    /// Returns true if a power failure can explain why the batch is invalid. There are two signs of a power failure:
     ///
-    /// If both a zeroed sector and a flipped bit can explain the invalid batch, this method assumes a power failure,
-    /// because the flipped bit may fit only by coincidence. In a batch of one megabyte, about one in 500 zeroed sectors
-    /// changes the CRC in the same way as a single flipped bit.
+    /// - The file ends within the batch.
+    /// - The bytes up to `end` include part of a sector that reads as zeros, as an unwritten sector does.
+    ///
+    /// A zeroed sector counts as a power failure even if flipping a single bit would make the batch's CRC match. Such a
+    /// match can be a coincidence: in a batch of one megabyte, it occurs for about one in 500 zeroed sectors.
     private func isTornWrite(
         _ repair: BatchHeaderRepair, _ patch: BatchHeaderRepair.Patch?, upTo end: Int
     ) throws(LogError) -> Bool {

@@ -12,12 +12,14 @@ extension PartitionLog {
     ///
     /// Blocks on disk I/O. After an unclean shutdown, this method reads all batches above the recovery point.
     /// - Parameters:
-    ///   - topicID: the topic id that `partition.metadata` must contain, or nil to accept the stored id.
-    ///   - salvage: how recovery preserves corrupt data. Pass nil for a copy whose records exist in another log.
-    ///   - newID: the log ID for a log without a valid manifest. By default it is derived from `directory` and `now`.
+    ///   - topicID: the topic ID that the file `partition.metadata` must contain, or nil to accept the stored ID.
+    ///   - salvage: how recovery preserves corrupt data. Pass nil if this log is only a copy, and the original log
+    ///     still has the records.
+    ///   - newID: the ID that the log gets if it has no valid manifest file. By default the ID is derived from
+    ///     `directory` and `now`.
     ///   - progress: called with the number of segments that remain to be opened or recovered.
-    /// - Throws: `topicIDMismatch`, `oldFormat`, `midLogCorruption`, `missingRecords` or `.file`. Other corruption is
-    ///   repaired, or reported in `health`.
+    /// - Throws: `topicIDMismatch`, `oldFormat`, `midLogCorruption`, `missingRecords` or `.file`. For other kinds of
+    ///   corruption, the method repairs the log or reports the corruption in the log's `health` property.
     public static func open(
         _ partition: TopicPartition, topicID: TopicID?, in directory: String,
         configuration: LogConfiguration = LogConfiguration(),

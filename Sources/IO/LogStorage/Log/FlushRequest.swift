@@ -32,8 +32,9 @@ public struct FlushRequest: Sendable {
     /// The record batches that the log has buffered in memory. The flush must write these batches to the segment file
     /// before it syncs that file.
     var tail: SegmentSnapshot?
-    /// If true, `PartitionLog.flushCompleted` skips the write to the log's manifest file that records how far the log
-    /// has been synced. The caller must then do that write itself, by using `PartitionLog.manifestUpdate`.
+    /// True if the caller updates the log's manifest file itself, by using `PartitionLog.manifestUpdate`. The manifest
+    /// file records how far the log has been synced. If the value is false, `PartitionLog.flushCompleted` updates the
+    /// file.
     public var defersManifestWrite = false
 
     /// True if `writeTail` has batches to write.

@@ -18,11 +18,11 @@ extension RecordBatchHeader {
     }
 }
 
-/// A replica's local batches in a range of offsets, for the comparison with a remote segment
+/// A replica's local batches in a range of offsets, which can be compared with a remote segment
 /// (docs/design/tiered-storage.md). Any thread can run the comparison, which blocks on disk I/O.
 ///
 /// A corrupt local batch never counts as a difference, because the remote segment may be the only intact copy of that
-/// batch. A corrupt header ends the comparison of its file.
+/// batch. If a local batch header is corrupt, the comparison skips the rest of that local segment file.
 public struct LocalCopy: Sendable {
     fileprivate struct SegmentFile: Sendable {
         var scanner: BatchScanner

@@ -30,8 +30,10 @@ public struct LogSlice: Sendable {
     /// True if some of the slice's batches were in the segment's in-memory tail at the time of the read.
     public var reachesTail: Bool { file is SegmentSnapshot }
 
-    /// Returns the slice's bytes as chunks for a response: a region of the segment file, followed by the batches that
-    /// are only in memory. `check` verifies data that is read from disk.
+    /// Returns this slice of the log as chunks to send in a response. The bytes that are already in the segment file
+    /// become one file region. The batches that are still only in memory follow as further chunks.
+    ///
+    /// - Parameter check: The verifier for the bytes of the file region.
     public func outgoingChunks(_ check: @autoclosure () -> FileRegionVerifier?) -> [OutgoingChunk] {
         guard let file, count > 0 else { return [] }
         let (begin, end) = (start.position, start.position + count)

@@ -20,9 +20,9 @@ extension PartitionLog {
         if producers != nil, batch.hasProducerID {
             let producerValidation = try producerValidation(on: batch, origin, mustStartAtZero)
             if case .duplicate(let earlier) = producerValidation {
-                // The earlier batch that this batch duplicates may still be only in memory. If `tailBudget` is nil, the
-                // caller may acknowledge the duplicate without waiting for a sync, so write the in-memory batches to
-                // the segment file first.
+                // The original of this duplicate batch may still be buffered in memory. If buffering is now turned off
+                // (`tailBudget` is nil), the caller assumes that the batch is in the segment file, and may acknowledge
+                // it at once. So write the buffered batches to the file first.
                 if tailBudget == nil { try writeTail() }
                 return .duplicate(of: earlier)
             }
@@ -131,7 +131,8 @@ extension PartitionLog {
 
     /// Writes the batches in `bytes`, described by `headers`, with one write per segment.
     ///
-    /// - Parameter endAfterGap: The end offset of the last batch that follows an offset gap, if there is such a batch.
+    /// - Parameter endAfterGap: The end offset of the last batch that has missing offsets, either inside the batch or
+    ///   directly before it. Nil if no offsets are missing.
     private func write(
         _ bytes: SharedBytes, _ headers: [RecordBatchHeader], endAfterGap: Offset? = nil,
         now: Timestamp
@@ -146,9 +147,9 @@ extension PartitionLog {
                 try write(bytes[written..<written + runBytes], headers[run])
                 written += runBytes
                 try roll(before: header, now: now)
-                // The manifest file has a mark that permits the offset gap in this append. Write that mark again,
-                // because the segment roll may have flushed the log. The first flush after a truncation removes all
-                // such marks above the log end offset.
+                // Call `permitGap` again, because rolling the segment may have undone the earlier call. A roll can
+                // flush the log, and the first flush after a truncation withdraws the permission for offset gaps above
+                // the log end offset.
                 if let endAfterGap { try permitGap(beforeBatchEndingAt: endAfterGap) }
                 run = index..<index
                 runBytes = 0

@@ -6,10 +6,8 @@ internal import ProducerState
 extension PartitionLog {
     /// Returns an integrity scan for the first non-empty segment that starts at or above `offset`.
     ///
-    /// Returns nil if the segment ends above any of three limits: `bound`, the checkpointed recovery point, and the
-    /// durable offset. For example, the active segment is not scanned while it has appends that no checkpoint covers.
-    ///
-    /// These limits do not apply to a sealed segment that is known to be damaged or missing.
+    /// Returns nil if that segment extends beyond `bound`, beyond the recovery point in the checkpoint file, or beyond
+    /// the durable offset. As an exception, a sealed segment that is known to be damaged or missing always gets a scan.
     public func scan(from offset: Offset, below bound: Offset) -> SegmentIntegrityScan? {
         let limit = min(bound, minCheckpointedRecoveryPoint, durableOffset)
         let segment = segments.first {
@@ -94,10 +92,11 @@ extension PartitionLog {
 
     /// Starts a repair of the log's segments. Blocks briefly on disk I/O.
     ///
-    /// The method first flushes the log and writes the log's manifest file, for two reasons:
-    /// - The manifest must list all records that the log is missing.
-    /// - The manifest records up to which position the log is synced. That position must not be in a segment that the
-    ///   repair replaces.
+    /// The method first flushes the log and writes the log's manifest file. This establishes two preconditions of the
+    /// repair:
+    /// - If the log has lost records, the manifest file lists all of the lost ranges.
+    /// - The manifest file shows that the log is synced up to its end. An older synced position could point into a
+    ///   segment that the repair replaces.
     func beginJob(_ task: any SegmentRewriteTask) throws(LogError) -> SegmentRewriteJob {
         try complete(prepareFlush())
         try local.storeManifest(by: .now)

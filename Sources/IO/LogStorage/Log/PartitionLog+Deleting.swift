@@ -135,9 +135,10 @@ extension Segment {
         try maxTimestamp < Timestamp(0) ? modificationTime() : maxTimestamp
     }
 
-    /// Returns the time since the file's last change. The age is zero while the segment has batches in memory, because
-    /// the file is about to change. This method does not write these batches, because retention must work on a full
-    /// disk.
+    /// Returns the time since the segment file was last modified.
+    ///
+    /// If the segment has batches in memory that are not written yet, the file is about to be modified, so the result
+    /// is zero. Writing these batches first is not an option, because retention must also work on a full disk.
     private func ageOfFile(at now: Timestamp) throws(LogError) -> Duration {
         buffered == nil ? now - (try modificationTime()) : .zero
     }

@@ -13,13 +13,13 @@ extension PartitionLog {
     /// The maximum number of batches whose epochs are repaired.
     private static let repairedEpochsMax = 64
 
-    /// Repairs the log's last batches if their leader epochs exceed `current` and may be corrupt. Without this repair,
-    /// a leader would reject every fetch of this replica. The batches get the log's latest epoch that does not exceed
-    /// `current`. Returns true if a batch has changed.
+    /// Repairs the last batches of the log if their leader epochs are higher than `current` and may be corrupt. A
+    /// leader would reject every fetch of a replica with such epochs. The method overwrites them with the log's latest
+    /// epoch that is at most `current`. Returns true if it has changed a batch.
     ///
-    /// The lowered epoch could hide that this log has diverged from another replica. If other replicas exist, this
-    /// method therefore first marks the batches as unreliable. That mark makes a follower rebuild its log from the
-    /// leader.
+    /// After the repair, the epochs may no longer reveal that this log has diverged from another replica. If other
+    /// replicas exist, the method therefore first marks the batches as unreliable. A follower with unreliable batches
+    /// copies its log from the leader again.
     ///
     /// - Parameter current: The partition's leader epoch in the cluster metadata.
     /// - Parameter isPermitted: Receives the offsets of the batches before they change. Returns false to prevent the
@@ -49,10 +49,10 @@ extension PartitionLog {
         return true
     }
 
-    /// Durably removes the manifest file's entries for all batches from a given batch to the end of the log. The given
-    /// batch is at the byte position `position` in the segment `first`.
+    /// Durably removes entries from the log's manifest file before a repair changes the leader epochs of batches. The
+    /// entries depend on these epochs, so the repair would make the entries wrong.
     ///
-    /// The entries depend on the batches' leader epochs, so changing these epochs would make the entries wrong.
+    /// The removal covers all batches from the byte position `position` in the segment `first` to the end of the log.
     private func forgetSpans(from first: Segment, at position: Int, _ offset: Offset)
         throws(LogError)
     {

@@ -120,8 +120,8 @@ extension PartitionLog {
 
     /// Prepares the deletion of the segments before `next`. Returns the paths that must be synced before the deletion.
     ///
-    /// After the deletion, a restart must still be able to restore the log's end offset and producer state. If `next`
-    /// is not on disk yet, this method therefore creates the log's files. The method then also writes the leader epoch
+    /// If `next` is not on disk yet, the deletion would leave no files from which a restart could restore the log's end
+    /// offset and producer state. In that case, this method creates the log's files. It also writes the leader epoch
     /// checkpoint, which a restart needs if the log has no records left.
     func prepareRemoval(before next: Segment) throws(LogError) -> [SyncPath] {
         guard !next.isOnDisk else { return [] }
@@ -181,14 +181,15 @@ extension PartitionLog {
         return try prepareCheckpoint()
     }
 
-    /// True if the closed log must have a producer snapshot at its log end offset.
+    /// True if a producer snapshot must exist at the log end offset when the log is closed.
     ///
-    /// If the active segment is empty, the segment roll has already written that snapshot. However, a power failure or
-    /// log recovery may have removed the file since the roll.
+    /// The value can be true even if the active segment is empty. The last segment roll wrote the snapshot in that
+    /// case, but a power failure or log recovery may have removed the file since.
     private var needsSnapshotAtClose: Bool {
         if active.size > 0 { return true }
-        // A snapshot at a segment's base offset must cover all earlier records, so no records may be missing. The
-        // producer state ends below the log end offset if an append has failed after a roll that left an offset gap.
+        // The active segment is empty, so the snapshot would be at the segment's base offset. Such a snapshot must
+        // cover all earlier records. Write it only if no records are missing and the producer state reaches the log end
+        // offset. The producer state falls short if the log rolled to a higher offset and the next append failed.
         return size > 0 && health.missingRanges.isEmpty && !needsGapConfirmation
             && producers?.mapEndOffset == logEndOffset
     }

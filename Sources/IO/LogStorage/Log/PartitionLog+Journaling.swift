@@ -14,15 +14,15 @@ public struct JournalCommit: Sendable {
     let generation: Int
 }
 
-/// The methods that make appends durable by writing them to the log directory's journal, which is a write-ahead log
-/// (decision 0346). In these methods, to *commit* an append means to make it durable on this broker.
+/// The methods that make appends durable through the log directory's journal, which is a write-ahead log (decision
+/// 0346). Here, to *commit* an append means to make it durable on this broker.
 ///
-/// A commit through the journal advances the log's durable offset, although the batches have not been written to the
-/// segment files or synced there yet. The journal may discard its entries for these batches once a later flush has
-/// written and synced the segment files.
+/// A commit copies the batches to the journal and advances the log's durable offset. A later flush writes the same
+/// batches to the segment files and syncs these files. After that flush, the journal no longer needs its copy.
 extension PartitionLog {
-    /// True if the log has changes that the journal cannot make durable. A journal replay restores only batches. The
-    /// replay needs the log's directory and manifest file to be durable, and it cannot repeat a truncation.
+    /// True if the log must sync its own files, because writing to the journal would not make all changes durable. The
+    /// journal stores only appended batches. It cannot restore other changes, such as a truncation, the creation of the
+    /// log's directory, or an update of the log's manifest file.
     private var needsFlush: Bool {
         let progress = flushState.journal
         return flushState.isTruncationUnsynced || flushState.isTopicIDUnsynced
@@ -41,9 +41,11 @@ extension PartitionLog {
         return synced.precedes(journaled) ? journaled : synced
     }
 
-    /// Returns the batches that the journal must copy to make all appends so far durable. Returns nil if the journal
-    /// cannot be used, and the caller must then use `prepareFlush`. No other `JournalCommit` of this log may be in
-    /// flight.
+    /// Prepares to make all appended batches durable by writing them to the write-ahead journal. The log's previous
+    /// `JournalCommit` must have finished before this call.
+    ///
+    /// - Returns: The batches to write to the journal, or nil if the journal cannot be used. If the result is nil, the
+    ///   caller must use `prepareFlush` instead.
     public func prepareJournaledCommit() -> JournalCommit? {
         let start = committedPoint
         guard isOnDisk, let topicID, start.offset == durableOffset, durableOffset < logEndOffset,
@@ -146,11 +148,11 @@ extension PartitionLog {
         flushState.journal.durablePoint = nil
     }
 
-    /// The pending write that records a completed flush of the log in the log's manifest file, or nil if the log is
-    /// closed.
+    /// An operation that updates the log's manifest file after a flush, or nil if the log is closed or has no directory
+    /// yet.
     ///
-    /// If the flush request had `defersManifestWrite` set, the caller must perform this write after the flush. The
-    /// caller must then sync the manifest file. Otherwise the unsynced manifest files of all logs would accumulate, and
+    /// If the flush request had `defersManifestWrite` set, the caller must run this operation after the flush, and must
+    /// then sync the manifest file. Without that sync, the unsynced manifest files of all logs would accumulate, and
     /// the kernel would write them to disk in one burst.
     public var manifestUpdate: ManifestUpdate? {
         isOnDisk ? ManifestUpdate(manifest: local.manifest, directory: directory) : nil
@@ -162,10 +164,10 @@ public struct ManifestUpdate: Sendable {
     let manifest: ManifestFile
     let directory: String
 
-    /// Writes the manifest file, so that the file records a completed flush of the log. Blocks on disk I/O.
+    /// Records in the manifest file that a flush of the log has completed. Blocks on disk I/O.
     ///
-    /// The write is skipped if the log has already written the file after that flush. The write is also skipped if the
-    /// log's directory was renamed after that flush.
+    /// This method can run some time after the flush. It skips the write if, in the meantime, the log has written the
+    /// manifest file itself or the log's directory has been renamed.
     ///
     /// - Returns: The sync that the caller must perform next, or nil if the manifest file is already durable.
     public func write() throws(LogError) -> ManifestSync? {

@@ -77,12 +77,13 @@ extension PartitionLog {
         try local.storeManifestIfPossible(by: .now)
     }
 
-    /// Copies the values of `loss` and `needsRebuild` from `source` to this log, which must be a complete replacement
-    /// of `source`. The next flush makes the change durable.
+    /// Takes over the health state (`loss` and `needsRebuild`) of `source`, the log that this log replaces. This log
+    /// must already be complete. The next flush makes the change durable.
     ///
-    /// - Parameter isRebuilt: True if this log was fetched from the leader instead of copied from `source`. A rebuilt
-    ///   log matches the leader's log, so it inherits neither `needsRebuild` nor `loss.unreliableOffset`. The manifest
-    ///   stores `isRebuilt`, so that the next startup can finish replacing `source` after an interruption.
+    /// - Parameter isRebuilt: True if this log's records were fetched from the leader, and false if they were copied
+    ///   from `source`. Records from the leader need no repair, so true clears `needsRebuild` and
+    ///   `loss.unreliableOffset`. The value is also stored in the manifest file, so that a restarted broker can finish
+    ///   an interrupted replacement.
     public func inheritHealth(of source: PartitionLog, isRebuilt: Bool) throws(LogError) {
         try setNeedsRebuild(source.needsRebuild && !isRebuilt)
         var inherited = source.loss
@@ -157,9 +158,10 @@ extension PartitionLog {
         do throws(LogError) {
             write = try local.storeManifestIfPossible(by: .nextFlush)
         } catch {
-            // This error will take the log directory offline. Until then, the replica must not report the new log start
-            // offset as durable. The offset counts as durable once the manifest write with the recorded sequence number
-            // is synced. Therefore record the number `.max`, which no write ever reaches.
+            // The write has failed, so the replica must not report the new log start offset as durable while it waits
+            // for this error to take the log directory offline. An entry in `logStartChanges` becomes durable when the
+            // manifest write with the entry's sequence number is synced. Use the sequence number `.max`, which no write
+            // ever reaches.
             flushState.logStartChanges.append((.max, previous))
             throw error
         }
@@ -192,8 +194,10 @@ extension PartitionLog {
             }
     }
 
-    /// The end offset of the last replicated batch that contains an offset gap or directly follows an offset gap. Below
-    /// this offset, the log may have gaps that already existed in the log from which this replica copied the batches.
+    /// The offset below which this log may contain offset gaps that it has copied from another log.
+    ///
+    /// For example, a follower copies the gaps that compaction has left in the leader's log. When a copied batch
+    /// contains a gap or directly follows a gap, this value advances to the end offset of that batch.
     public var copiedGapEnd: Offset { local.manifest.head.gapEnd }
 
     /// True if the log may lack tombstones or transaction markers, because the leader's compaction removed them before
@@ -205,9 +209,9 @@ extension PartitionLog {
     public func setNeedsRebuild(_ needsRebuild: Bool) throws(LogError) {
         guard self.needsRebuild != needsRebuild else { return }
         local.manifest.edit { $0.needsRebuild = needsRebuild }
-        // If the disk is full, this call does not write the manifest file. That is safe, because the follower writes
-        // the manifest file again when it appends the first batch after the offset gap that the leader's compaction has
-        // left. Until that append, the `needsRebuild` flag does not have to be on disk.
+        // If the disk is full, this call leaves the `needsRebuild` flag in memory only. That is safe: the flag matters
+        // only once the follower appends a batch after an offset gap, and that append writes the manifest file,
+        // including the flag.
         if isOnDisk { try local.storeManifestIfPossible(by: .now) }
     }
 
@@ -232,11 +236,12 @@ extension PartitionLog {
         }
     }
 
-    /// Lowers the manifest's `gapEnd` and `unlistedEnd` to at most the log end offset. Call this method after a
-    /// truncation, and only once the truncation is durable.
+    /// Stops log recovery from accepting offset gaps beyond the current log end offset. Call this method after a
+    /// truncation has become durable.
     ///
-    /// Log recovery accepts offset gaps below these two offsets as valid. If the two offsets stayed above the log end
-    /// offset, recovery could mistake damage in newly appended batches for a valid gap.
+    /// The manifest stores two offsets, `gapEnd` and `unlistedEnd`, below which recovery accepts gaps as valid. This
+    /// method lowers both to at most the log end offset. Otherwise, recovery could mistake damage in newly appended
+    /// batches for a valid gap.
     func limitGapsToLogEnd() {
         local.manifest.edit { head in
             (head.gapEnd, head.unlistedEnd) = (
@@ -245,19 +250,20 @@ extension PartitionLog {
         }
     }
 
-    /// Stores the manifest, if necessary, before the log rolls to a new segment at `base`. Recovery needs the manifest
-    /// to distinguish a valid offset gap before the new segment from lost batches at the end of the previous segment.
-    /// This method blocks on disk I/O only if there is a gap, or if the log rolls before its first flush or after a
-    /// truncation.
+    /// Stores the log's manifest file, if necessary, before the log rolls to a new segment at `base`. The manifest lets
+    /// recovery tell whether an offset gap before the new segment is valid or means that batches were lost.
+    ///
+    /// The method blocks on disk I/O only in three cases: the roll leaves an offset gap, the log has never been
+    /// flushed, or the roll follows a truncation.
     func storeManifestBeforeRoll(to base: Offset) throws(LogError) {
         let head = local.manifest.head
         guard
             base > logEndOffset || !local.manifest.isDurable
                 || head.unlistedEnd >= base && active.size > 0
         else { return }
-        // If the active segment ends at or below `unlistedEnd`, sync the segment before the roll. Otherwise a power
-        // failure could remove the segment's last batches and leave an offset gap. Recovery would not notice that loss,
-        // because it accepts every gap below `unlistedEnd` as valid.
+        // `unlistedEnd` is the offset below which recovery accepts every offset gap as valid. If the active segment
+        // ends at or below that offset, sync the segment before the roll. Without the sync, a power failure could lose
+        // the segment's last batches, and recovery would accept the resulting gap without noticing the loss.
         if head.unlistedEnd >= base { try complete(prepareFlush()) }
         if base > logEndOffset { local.manifest.edit { $0.unlistedEnd = base } }
         try local.storeManifestIfPossible(by: .now)

@@ -117,13 +117,13 @@ extension PartitionLog {
         throw .file(FileError(.failed, operation: "stat", path: active.path(.log), reason: reason))
     }
 
-    /// Marks the log as unreliable if the state of its transactions may be wrong. A follower whose log has this mark
-    /// rebuilds the log from the leader.
+    /// Marks the log as unreliable if its transaction state may be wrong. A follower whose log has this mark rebuilds
+    /// the log from the leader.
     ///
-    /// The producer state is rebuilt by loading a producer snapshot and replaying the later records. The state of the
-    /// transactions may be wrong if some of these records are missing and the log has transactional producers.
+    /// The broker has restored the transaction state by loading a producer snapshot and replaying the records after it.
+    /// The result may be wrong if some of these records were missing and the log has transactional producers.
     ///
-    /// - Parameter limit: The replay has started from the newest producer snapshot at or below this offset.
+    /// - Parameter limit: Identifies the snapshot that was loaded: it is the newest snapshot at or below this offset.
     func markIfTransactionsAreUnknown(snapshotLimit limit: Offset) throws(LogError) {
         let replayStart = snapshots.last { $0 <= limit } ?? .none
         guard

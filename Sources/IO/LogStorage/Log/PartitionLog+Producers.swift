@@ -40,8 +40,9 @@ extension PartitionLog {
 
     /// Returns the aborted transactions that a `read_committed` fetch of `from..<end` must include.
     ///
-    /// - Throws: `missingRecords` if the marker of a transaction in that range may be missing, or while
-    ///   `lacksProducerState` is true. `corruptBatch` if such a marker may be corrupt.
+    /// - Throws: An error if the list could be incomplete. The error is `corruptBatch` if the marker of a transaction
+    ///   in the range may be corrupt, and `missingRecords` if such a marker may be missing. The error is also
+    ///   `missingRecords` until a lost producer snapshot has been restored from tiered storage (`lacksProducerState`).
     public func abortedTransactions(
         from: Offset, to end: Offset
     ) throws(LogError) -> [AbortedTransaction] {
@@ -273,9 +274,11 @@ extension PartitionLog {
         }
     }
 
-    /// Copies the state of the producers that `source` still tracks although their batches are below its log start
-    /// offset. This log must already contain all remaining batches of `source`. Blocks briefly on disk I/O if there is
-    /// state to copy.
+    /// Copies the producer state that this log cannot derive from the batches of `source`. This is the state of the
+    /// producers whose batches are all below the log start offset of `source`.
+    ///
+    /// Before the call, all batches of `source` must have been copied to this log. Blocks briefly on disk I/O if there
+    /// is state to copy.
     public func inheritProducers(of source: PartitionLog, now: Timestamp) throws(LogError) {
         guard isOnDisk, !lacksProducerState, let inherited = source.producers,
             producers?.inheritProducers(of: inherited, below: source.logStartOffset) == true

@@ -4,11 +4,12 @@ internal import Ports
 public import ProducerState
 internal import Records
 
-/// The methods that preserve the producer state at the start of a tiered log's local segments
-/// (docs/design/tiered-storage.md).
+/// The methods that protect a tiered log's first producer snapshot, which holds the producer state at the start of the
+/// first local segment (docs/design/tiered-storage.md).
 ///
-/// A replay of the local segments cannot recover that state, because a transaction may have begun in a remote segment.
-/// The log therefore keeps the snapshot at its first segment, and restores a lost snapshot from tiered storage.
+/// The log cannot rebuild this snapshot from its local segments, because a transaction may have begun in an earlier
+/// segment that is now only in tiered storage. The log therefore keeps the snapshot on disk. If the snapshot is lost,
+/// the log restores it from tiered storage.
 extension PartitionLog {
     /// True while the transaction indexes may lack transactions that began in tiered storage. Until `restoreProducers`
     /// is called, the log cannot list aborted transactions, and it neither uploads nor deletes segments.

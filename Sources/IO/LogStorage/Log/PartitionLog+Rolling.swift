@@ -71,9 +71,9 @@ extension PartitionLog {
             // The roll leaves an offset gap before the new segment. Create the old segment's file even if that segment
             // is empty, because the file's name then shows the offset at which the gap starts.
             try createSegmentFile(closed)
-            // Sync the batches before the offset gap first, and only then record the gap as valid in the manifest.
-            // Otherwise, if a power failure removed these batches, recovery could mistake their offsets for a part of
-            // the gap.
+            // Sync the old segment before the manifest records the offset gap after that segment as valid. Otherwise a
+            // power failure could remove the segment's last batches, and recovery could mistake the missing offsets for
+            // a part of the valid gap.
             try complete(prepareFlush())
         }
         try storeManifestBeforeRoll(to: base)

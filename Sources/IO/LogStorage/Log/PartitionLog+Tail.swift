@@ -36,11 +36,11 @@ extension PartitionLog {
         active.trimTail()
     }
 
-    /// Decides whether an append of `count` bytes may be buffered in memory. Returns the memory budget `tailBudget` if
-    /// so, and nil if the batches must be written at once.
+    /// Returns the memory budget from which an append of `count` bytes can be buffered. Returns nil if the append must
+    /// be written to the segment file at once.
     ///
-    /// The batches must be written at once if file descriptors are scarce. They must also be written at once if the
-    /// log's data that is not yet durable would become too large for one write to the journal.
+    /// An append is not buffered if file descriptors are scarce. It is also not buffered if the new bytes and the log's
+    /// other non-durable bytes together are too large for one journal write.
     func tailBudget(forAppending count: Int) -> TailBudget? {
         guard let tailBudget, fileSystem.descriptorPressure == .ample else { return nil }
         let (committed, segment) = (committedPoint, active)

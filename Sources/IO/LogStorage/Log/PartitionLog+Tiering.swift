@@ -114,8 +114,10 @@ extension PartitionLog {
         try segments[segmentIndex(for: segment.offsets.lowerBound)].ageForLocalRetention(at: now)
     }
 
-    /// Returns the producer state snapshot for the end offset of the segment `sealed`. Returns nil if the log is
-    /// damaged or lacks its producer state, because a repair may then still replace the snapshot.
+    /// Returns the producer state snapshot for the end offset of the segment `sealed`.
+    ///
+    /// Returns nil if the log is damaged or lacks its producer state. The snapshot of such a log is not final, because
+    /// a later repair of the log can replace it.
     public func storedSnapshot(atEndOf sealed: SealedSegment) -> StoredProducerSnapshot? {
         guard health.damagedRanges.isEmpty, !lacksProducerState else { return nil }
         let end = sealed.offsets.upperBound
@@ -206,8 +208,9 @@ extension PartitionLog {
     public func markTiered() throws(LogError) {
         guard !isTiered else { return }
         try ensureFilesExist()
-        // Store the current start offset in the same manifest write as `isTiered`. Once `isTiered` is set, recovery
-        // trusts the stored start offset, and no longer advances it to the first local segment.
+        // Store `isTiered` and the log start offset in one write of the manifest file. For a log that is not tiered,
+        // recovery raises an outdated start offset to the first local segment. For a tiered log, recovery uses the
+        // stored start offset unchanged, so that offset must be up to date.
         local.manifest.edit { ($0.isTiered, $0.startOffset) = (true, earliestOffset) }
         do throws(LogError) {
             try local.storeManifest(by: .now)

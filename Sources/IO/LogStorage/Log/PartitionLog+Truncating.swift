@@ -32,9 +32,9 @@ extension PartitionLog {
     public func prepareTruncation(to offset: Offset) throws(LogError) -> ManifestSync? {
         guard isOnDisk, offset < logEndOffset, offset >= segments[0].baseOffset else { return nil }
         let span = try remainingSpans(afterTruncatingTo: offset).spans.last
-        // Do not update the manifest file ahead of the truncation if the update would lower the stored log start
-        // offset. The caller might never perform the truncation, and the lower log start offset would then make deleted
-        // records visible again.
+        // If the log would end below its start offset, leave all the work to `truncate`. Preparing such a truncation
+        // would store a lower log start offset in the manifest file. If the caller then never truncated the log,
+        // deleted records would become visible again.
         guard span.end.offset >= logStartOffset else { return nil }
         try endCleaning()
         try withdrawClaims(after: span, lowersStart: true, by: .nextFlush)
@@ -217,8 +217,9 @@ extension PartitionLog {
     }
 }
 
-/// The state of a log at the time of `prepareTruncation`. If a later append or journal write changes this state, the
-/// preparation is outdated, and the truncation must update and sync the manifest file again.
+/// A snapshot of a log's state, taken when `prepareTruncation` updates the manifest file ahead of a truncation. The
+/// truncation compares the snapshot with the log's current state. If an append or a journal write has happened in
+/// between, the truncation must update and sync the manifest file again.
 struct PreparedTruncation: Equatable {
     let end: LogPoint
     let logEndOffset: Offset

@@ -1,8 +1,10 @@
 public import Model
 
-/// The offset gaps of a log that was opened without a manifest file (docs/design/storage.md). Such a gap may come from
-/// compaction or from a lost segment. The log's owner compares these gaps with another replica, and then confirms them
-/// or marks them as missing records.
+/// The methods that resolve unexplained offset gaps (docs/design/storage.md).
+///
+/// A log that was opened without its manifest file cannot tell whether a gap comes from compaction or from a lost
+/// segment. The caller must check whether another replica has records in the gap. If so, the caller calls
+/// `markMissing`. If no gap has lost records, the caller calls `confirmGaps`.
 extension PartitionLog {
     /// True if the log may have offset gaps that must still be compared with another replica, because they could be
     /// lost segments. `confirmGaps` clears the value. Reading this value does not examine the segments.

@@ -32,9 +32,9 @@ public final class PartitionLog {
         didSet { producers?.expiration = configuration.producerExpiration }
     }
 
-    /// The memory budget that allows the next appends to keep their batches in memory, or nil if each append must write
-    /// its batches to the segment file at once. Before the log's owner acknowledges a batch that is kept in memory, the
-    /// owner must make that batch durable through the journal or a flush.
+    /// The memory budget for buffering appended batches, or nil if each append must write its batches to the segment
+    /// file at once. A buffered batch exists only in memory. Before the caller acknowledges such a batch, it must make
+    /// the batch durable, either through the log directory's journal or by flushing the log.
     public var tailBudget: TailBudget?
 
     /// The log's local segments, and the manifest file that lists which batches these segments must contain.
@@ -63,9 +63,9 @@ public final class PartitionLog {
 
     /// A summary of what was found and repaired while the log was opened.
     public internal(set) var recoveryReport = LogRecoveryReport()
-    /// The range of possible values for this log's recovery point in the checkpoint file. The range contains a single
-    /// offset if the stored value is known. The range is wider if the stored value is uncertain, for example while the
-    /// file is being written.
+    /// The lower and upper bounds of the recovery point that the checkpoint file currently stores for this log. The
+    /// bounds are equal if the stored value is known. They can differ while the file is being rewritten, for example,
+    /// because the file may hold either the old or the new value.
     private var checkpointedRecoveryPoints = Offset.zero...Offset.zero
     /// The offset below which the log has been compacted. It is the value for the cleaner checkpoint.
     public internal(set) var cleanedUpTo = Offset.zero
@@ -163,8 +163,9 @@ public final class PartitionLog {
     /// while the file is being written, because the file may then contain the old or the new recovery point.
     public var maxCheckpointedRecoveryPoint: Offset { checkpointedRecoveryPoints.upperBound }
 
-    /// The lowest recovery point that the checkpoint file may currently store for this log. The exact value is unknown
-    /// while the file is being written. Log recovery never verifies the segments below this offset.
+    /// A lower bound on this log's recovery point in the checkpoint file. While the file is being rewritten, it can
+    /// contain either the old or the new recovery point, so only a bound is known. Log recovery never verifies the
+    /// segments below this offset.
     public var minCheckpointedRecoveryPoint: Offset { checkpointedRecoveryPoints.lowerBound }
 
     /// True if a truncation or log recovery lowered the recovery point below the checkpointed value. The owner must

@@ -4,12 +4,12 @@ internal import Records
 
 /// A corruption check for the record batches that a fetch reads from disk. Any thread can run the check.
 ///
-/// The check may receive the fetch response in several parts, so it does not know at which offset a part must start. It
-/// therefore verifies only two facts about offsets: each batch follows the preceding batch, and no batch extends beyond
-/// the response's end offset.
+/// The check verifies that the offsets of each batch follow the offsets of the preceding batch, and do not exceed the
+/// response's end offset. It does not verify the offset of the first batch, because the caller can pass in a part from
+/// the middle of the response.
 ///
-/// `PartitionLog.read` has already verified the offset of the first batch. If the batches have offset gaps, that method
-/// has also compared the batches with the hashes in the log's manifest file.
+/// `PartitionLog.read` does the other offset checks beforehand. It verifies the offset of the response's first batch.
+/// If the batches have offset gaps, it also compares them with the hashes in the log's manifest file.
 public struct ReadCheck: Sendable {
     public enum Outcome: Hashable, Sendable {
         /// All batches are valid, ignoring a partial batch at the end. The value is the total size in bytes of the

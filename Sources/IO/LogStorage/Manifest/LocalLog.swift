@@ -18,8 +18,8 @@ final class LocalLog {
     /// The last element of `segments`. Every request for the partition reads this segment. A separate property avoids
     /// the additional CPU cache miss of an access to the array.
     private(set) var active: Segment
-    /// The span (a sequence of consecutive batches) that ends with the log's last synced batch. This value is a copy,
-    /// so it does not change when later appends extend the span in the segment.
+    /// The span (a sequence of consecutive batches) that ends with the log's last synced batch. Later appends that are
+    /// not synced yet do not extend this value.
     var syncedSpan: LogSpan
     /// A description of the data that this log has lost, or nil if no loss is known. The manifest file stores this
     /// value.
@@ -88,9 +88,11 @@ final class LocalLog {
         }
     }
 
-    /// Prepares an update of the log's manifest file in memory. A later call of `ManifestFile.writeDeferredHead` writes
-    /// the update to disk. Returns false if the write cannot be deferred. The caller must then store the manifest
-    /// itself.
+    /// Updates the log's manifest in memory only. A later call of `ManifestFile.writeDeferredHead` writes the update to
+    /// the manifest file.
+    ///
+    /// - Returns: False if the write cannot be deferred. In that case, nothing was updated, and the caller must write
+    ///   the manifest with `ManifestFile.store` instead.
     func deferManifestWrite() -> Bool { manifest.deferStore(claim: claim) }
 
     /// Writes the manifest file, so that the next flush can sync it. The file's header is updated, and its body (the
@@ -116,28 +118,28 @@ final class LocalLog {
         manifest.syncCompleted(request, claim: claim)
     }
 
-    /// Updates the list of synced batches that the log's manifest file stores. The next flush writes the list to disk.
+    /// Updates the manifest's list of the log's synced batches. The next flush writes the list to the manifest file.
     ///
-    /// Call this method after segments were replaced or lost. Also call it after a change of `Segment.spans`, which
-    /// describes the batches of a segment.
+    /// Call this method after a segment was replaced or lost, or after a segment's own summary of its batches
+    /// (`Segment.spans`) has changed.
     ///
     /// - Parameter offsets: The offset range of the segments whose files have changed, or nil if no file has changed.
     func spansChanged(in offsets: Range<Offset>? = nil) {
         if offsets?.contains(syncedSpan.end.segment) == true {
-            // `syncedSpan` marks the position up to which the log is synced. That position is in one of the changed
-            // segments, so move the position forward to the start of the next segment. If there is no next segment,
-            // move the position to the end of the log.
+            // The log is synced up to the end of `syncedSpan`. That position lies in a segment whose file has changed.
+            // Move the position forward to the start of the next segment, or to the end of the log if there is no next
+            // segment.
             //
-            // The move skips no unsynced data: each changed segment is either fully synced, or has no bytes after the
-            // old position.
+            // This marks no unsynced data as synced. A segment in `offsets` is either fully synced, or has no bytes
+            // after the old position.
             let later = segments.first { $0.baseOffset > syncedSpan.end.segment && !$0.isMissing }
             syncedSpan = later.map { LogSpan(emptyAt: $0.baseOffset) } ?? active.spans.last
         }
         manifest.abandonBody(isOutdated: true)
         manifest.editSpans { manifest in
-            // The manifest's body lists the log's older batches, and this list can end in the middle of a segment.
-            // Replace all entries for that segment with the segment's current entries, so that old and new entries are
-            // not mixed.
+            // The manifest's body is a list of the log's older batches. The list can cover only a part of its last
+            // segment. Remove that segment from the list and add it again, so that the list does not mix outdated and
+            // current information about the segment.
             let segment = manifest.bodyEnd?.segment
             manifest.removeBodySpans { $0.end.segment == segment }
             claim(in: &manifest)
@@ -146,11 +148,12 @@ final class LocalLog {
 
     // MARK: Withdrawing
 
-    /// Prepares the manifest for a truncation of the log. This method lowers the end of the synced data that the
-    /// manifest records. It also increments the manifest's `generation`, which invalidates the log's existing journal
-    /// entries. Both changes must be durable before the log is truncated.
+    /// Prepares the manifest for a truncation of the log. The manifest stores the position up to which the log is
+    /// synced, and this method moves that position back to the truncation point if necessary. The method also
+    /// increments the manifest's `generation`, which invalidates the log's existing journal entries. Both changes must
+    /// be durable before the log is truncated.
     ///
-    /// - Parameter span: The last run of batches that the truncation keeps.
+    /// - Parameter span: The last range of batches that the truncation keeps.
     /// - Parameter oldEnd: The log end offset before the truncation.
     func withdraw(after span: LogSpan, oldEnd: Offset, by deadline: ManifestFile.Deadline = .now)
         throws(LogError)
@@ -159,9 +162,10 @@ final class LocalLog {
         let removed = segments[segmentIndex(for: span.end.segment)...]
         manifest.edit { head in
             head.generation += 1
-            // If the broker crashes before the truncation is durable, the truncated batches still exist, but the
-            // manifest no longer lists them. Recovery must still accept the offset gaps in these batches. Raise
-            // `unlistedEnd`, the offset below which recovery accepts every gap.
+            // Recovery normally uses the manifest to tell valid offset gaps from lost records, but the manifest will no
+            // longer describe the truncated batches. If the broker crashes before the truncation is durable, these
+            // batches are still on disk. Raise `unlistedEnd` so that their gaps do not look like lost records: recovery
+            // accepts every gap below that offset.
             if removed.contains(where: \.mayHaveGaps) {
                 head.unlistedEnd = max(head.unlistedEnd, oldEnd)
             }
@@ -198,9 +202,10 @@ final class LocalLog {
         return removed
     }
 
-    /// Writes the manifest file after batches were removed from the manifest's list of synced batches. If the disk is
-    /// too full for that write, this method empties the manifest file instead. The reason is that the broker must be
-    /// able to remove records even when the disk is full.
+    /// Writes the manifest file, so that the file no longer lists batches that are being removed from the log.
+    ///
+    /// The broker must be able to remove records even when the disk is full. If the write fails for lack of space, this
+    /// method truncates the manifest file to zero bytes, which needs no disk space.
     func storeWithdrawal(by deadline: ManifestFile.Deadline) throws(LogError) {
         manifest.abandonBody()
         do throws(LogError) {

@@ -6,12 +6,12 @@ internal import Synchronization
 /// The manifest of one log, and the file that stores it (decision 0300). The manifest lists the batches that the log
 /// has synced, so that recovery can detect lost data.
 ///
-/// The file has two parts. The *head* is a fixed-size `ProtectedBlock` at the start of the file, and is overwritten in
-/// place. The *body* lists the older batches. A new body is written to an unused part of the file and synced before the
-/// head is changed to refer to it.
+/// The file has two parts. The *head* lists the newest batches, and the *body* lists all earlier batches. The head is a
+/// fixed-size `ProtectedBlock` at the start of the file, and is overwritten in place. A new body is written to an
+/// unused part of the file and synced before the head is changed to refer to it.
 ///
-/// Each write gets an ascending sequence number, with which this class tracks which writes are durable. The file is
-/// opened for each write, so this class holds no file descriptor.
+/// This class numbers its writes in order to track which writes are durable. It opens the file for each write, and
+/// holds no file descriptor between writes.
 ///
 /// The log's event loop makes all changes, with two exceptions that run on other threads: a compaction calls
 /// `beginSwap`, and a background flush calls `writeDeferredHead`.
@@ -42,9 +42,10 @@ final class ManifestFile: Sendable {
         var manifest: LogManifest
         /// True if the manifest file exists and starts with a valid `ManifestHead`.
         var exists = false
-        /// The manifest head (the fixed-size first part of the manifest) that the file currently contains. The value is
-        /// nil if the head must be written again, for example because one of the file's two copies of the head is
-        /// damaged or outdated (see `ProtectedBlock`).
+        /// The manifest's head (its fixed-size first part) as it is stored in the file.
+        ///
+        /// Nil means that the head must be written again. For example, the file stores the head twice (see
+        /// `ProtectedBlock`), and the value is nil if either copy is damaged or outdated.
         var storedHead: ManifestHead?
         /// The sequence number of the last write to the manifest file. The number is stored with the file's header (see
         /// `ProtectedBlock`).
@@ -55,13 +56,15 @@ final class ManifestFile: Sendable {
         var urgent: UInt64 = 0
         /// The sequence number of the write that created the manifest file.
         var created: UInt64 = 0
-        /// `bytes` is the range of the manifest file that must not be overwritten when a new body is written.
+        /// The part of the manifest file that must not be overwritten.
         ///
-        /// A manifest consists of a fixed-size head and a body, which lists the older batches. The head stores the
-        /// body's position. After a crash, the head on disk may still refer to a previous body in `bytes`.
+        /// The file consists of a head and a body, and the head stores the position of the body. A new body is written
+        /// to a free position, and then the head is updated. Until that update is synced, a crash can bring back the
+        /// old head, so the old body must stay intact too.
         ///
-        /// `since` is the sequence number of the last write that switched to a new body. The range can shrink once that
-        /// write is synced.
+        /// - `bytes` is the byte range that covers the current body and any old body that is still needed.
+        /// - `since` is the sequence number of the write that updates the head. After that write is synced, `bytes`
+        ///   shrinks to the current body.
         var protected = (bytes: ProtectedBlock.size..<ProtectedBlock.size, since: UInt64(0))
         /// True if the body of the manifest file must be rewritten because it no longer matches the log's segments. The
         /// body is the part of the file that lists the log's older batches.
@@ -194,9 +197,11 @@ final class ManifestFile: Sendable {
 
     // MARK: Writing the head
 
-    /// Makes the next `store` write the manifest's fixed-size head even if the head has not changed. The manifest's
-    /// body (the list of older batches) needs no rewrite, because the head refers to a body only after that body has
-    /// been synced.
+    /// Makes the next `store` write the head (the fixed-size first part of the manifest file) even if the head has not
+    /// changed. Recovery calls this method after an unclean shutdown, when the head may not be durable.
+    ///
+    /// The rest of the file is already durable, because it is always synced before the head that refers to it is
+    /// written.
     func requireRewriteOfHead() { state.withLock { $0.storedHead = nil } }
 
     /// Changes the manifest head in memory. The next `store` writes the change.
@@ -209,12 +214,13 @@ final class ManifestFile: Sendable {
         state.withLock { change(&$0.manifest) }
     }
 
-    /// Updates the manifest in memory, and writes the manifest's header to the file if the header has changed.
+    /// Updates the manifest in memory by calling `claim`. If the manifest's header has changed, writes the header to
+    /// the file.
     ///
-    /// - Parameter claim: A closure that performs the update by adding the synced batches to the manifest. The closure
-    ///   runs a second time if the manifest file was removed and must be created again.
-    /// - Returns: The sequence number of the latest write to the file. All writes to the file are numbered in ascending
-    ///   order.
+    /// - Parameter claim: A closure that adds the log's synced batches to the manifest. If the manifest file turns out
+    ///   to be missing, this method calls the closure again and recreates the file.
+    /// - Returns: The sequence number of the latest write to the file. Each write has a higher number than the write
+    ///   before it.
     @discardableResult
     func store(by deadline: Deadline, claim: (inout LogManifest) -> Void) throws(LogError) -> UInt64
     {
@@ -300,13 +306,12 @@ final class ManifestFile: Sendable {
 
     // MARK: Syncing
 
-    /// Returns whether a flush of the log must also sync the manifest file.
+    /// Returns whether a flush of the log must also sync the manifest file. The file needs a sync if it has one of
+    /// these unsynced writes:
     ///
-    /// If the flush is part of a checkpoint, the file must be synced whenever it has unsynced writes. Otherwise, the
-    /// file must be synced only in these cases:
-    ///
-    /// - A new manifest body (the list of the log's older batches) has been written.
-    /// - An unsynced write is urgent, which means that it was made with the deadline `.nextFlush` or `.now`.
+    /// - any write, if the flush is part of a checkpoint;
+    /// - a write of the manifest's list of older batches (the manifest body);
+    /// - a write that was made with the deadline `.nextFlush` or `.now`.
     func prepareSync(isCheckpoint: Bool) -> SyncRequest {
         state.withLock { state in
             let due = isCheckpoint || state.pending != nil ? state.written : state.urgent
@@ -336,12 +341,12 @@ final class ManifestFile: Sendable {
 
     /// Records that a flush has synced the log's segments and the manifest writes in `request`.
     ///
-    /// The manifest file consists of a fixed-size head and a body. The body lists the log's older batches, and the head
-    /// points to the body. If the flush has synced a new body, this method makes the in-memory head point to the new
-    /// body.
+    /// The manifest file has a body, which lists the log's older batches, and a head, which points to the body. A newly
+    /// written body is used only after it has been synced. If this flush has synced a new body, this method points the
+    /// in-memory head to that body.
     ///
-    /// - Parameter claim: A closure that adds the synced batches to the manifest. It is called only if this method has
-    ///   switched to a new body.
+    /// - Parameter claim: A closure that adds the synced batches to the manifest. It is called only after a switch to a
+    ///   new body.
     func syncCompleted(_ request: SyncRequest, claim: (inout LogManifest) -> Void) {
         let hasPendingBody = state.withLock { state in
             state.didSync(request.write)
@@ -381,10 +386,12 @@ final class ManifestFile: Sendable {
         }
     }
 
-    /// Discards a new version of the manifest's body that has been written but not synced. The body is the part of the
-    /// manifest file that lists the log's older batches. Call this method when the segments have changed.
+    /// Cancels an unfinished update of the manifest file's body, which is the list of the log's older batches. The
+    /// update has been written but not synced. Call this method after a change to the log's segments, such as a
+    /// truncation, because the update describes the segments as they were before that change.
     ///
-    /// - Parameter isOutdated: True if the body that is currently in use is outdated too, and must be replaced.
+    /// - Parameter isOutdated: True if the change also makes the existing body wrong, so that a new body must be
+    ///   written.
     func abandonBody(isOutdated: Bool = false) {
         state.withLock { state in
             state.pending = nil

@@ -3,18 +3,17 @@ internal import Model
 internal import Ports
 internal import Records
 
-/// Corrects a flipped bit in a batch header, without a copy of the batch from another replica. The result is a `Patch`.
+/// Computes a `Patch` that corrects a flipped bit in a batch header. The repair needs no copy of the batch from another
+/// replica.
 ///
-/// The source of the correct value depends on the field:
+/// The way to find the correct value depends on the field:
 ///
-/// - In a field that the batch's CRC covers, the CRC locates the flipped bit.
-/// - For the length field, the CRC confirms the corrected length.
-/// - For the base offset and the leader epoch, which the CRC does not cover, the caller takes the values from the log's
-///   manifest file.
+/// - For a field that the batch's CRC covers, the repair searches for the bit that explains the CRC mismatch.
+/// - For the length field, the repair searches for a length with which the CRC matches.
+/// - For the base offset and the leader epoch, the caller supplies the values from the log's manifest file.
 ///
-/// The broker uses a patch to distinguish corruption from a torn write. However, the broker writes the patch to the
-/// file only if the flipped bit is in a field that the CRC does not cover. In that case, the unpatched batch passes its
-/// CRC check. The offline commands write every patch (decision 0507).
+/// A patch that was found by a search is only a guess. The broker uses a guess to distinguish corruption from a torn
+/// write, but never writes a guess to the file. The offline commands also write guesses (decision 0507).
 struct BatchHeaderRepair {
     private typealias Field = RecordBatchHeader.FieldOffset
 

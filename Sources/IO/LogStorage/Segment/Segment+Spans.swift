@@ -2,8 +2,10 @@ internal import Model
 internal import Ports
 internal import Records
 
-/// The checks of a segment's batches against its *spans*. A span is a run of batches as the log's manifest file
-/// describes it: either *consecutive* (no offset gaps), or *sparse* (with gaps, and verified by a digest).
+/// The methods that check a segment's batches against the log's manifest file.
+///
+/// The manifest divides the segment into *spans*, which are sequences of adjacent batches. A *consecutive* span has no
+/// offset gaps. A *sparse* span has offset gaps, and the manifest stores a hash with which its batches can be verified.
 extension Segment {
     /// The entries that the log's manifest file has for this segment. Each entry (`LogSpan`) describes a sequence of
     /// adjacent batches.
@@ -24,9 +26,10 @@ extension Segment {
     /// The byte position and the offset at which the segment's last batch ends.
     var end: LogPoint { LogPoint(segment: baseOffset, position: size, offset: recordsEnd) }
 
-    /// Calls `body` for each batch in the byte range `range`. Skips the bytes that are already known to be damaged. If
-    /// it finds an invalid batch header elsewhere, it skips the following batches too, up to the end of the next
-    /// damaged range or the end of `range`.
+    /// Calls `body` for each batch in the byte range `range`, except in the ranges that are known to be damaged.
+    ///
+    /// If a batch header turns out to be invalid, the scan resumes after the next known damaged range. If there is no
+    /// such range, the scan ends.
     func forEachHeader(
         in range: Range<Int>,
         _ body: (RecordBatchHeader, inout BatchScanner) throws(LogError) -> Void
@@ -96,12 +99,12 @@ extension Segment {
         }
     }
 
-    /// Returns the same byte position as `position(of:)`, but throws if a corrupt base offset has led the search to the
-    /// wrong batch.
+    /// Returns the byte position of the batch for `offset`, like `position(of:)`, and verifies the result. A corrupt
+    /// base offset in the segment can make `position(of:)` return the wrong batch. This method throws in that case.
     ///
-    /// The method can detect a wrong batch only where the log's manifest states that the segment has no offset gaps.
-    /// There, the batch that was found must contain `offset`. If that batch ends below `bound`, the next batch must
-    /// also start at the very next offset.
+    /// The method checks that the batch contains `offset`. If the batch ends below the offset `bound`, the method also
+    /// checks that the next batch follows without an offset gap. Both checks apply only to offset ranges that have no
+    /// gaps according to the log's manifest.
     func verifiedPosition(of offset: Offset, below bound: Offset) throws(LogError) -> Int {
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
         let position = try position(of: offset)
@@ -112,8 +115,9 @@ extension Segment {
     private func verifyBatch(at position: Int, containing offset: Offset, below bound: Offset)
         throws(LogError)
     {
-        // Find the manifest's run of batches (`LogSpan`) that contains `offset`. Do not use `position` for this lookup,
-        // because a corrupt base offset can have led the search to a position in a later run.
+        // The log's manifest divides the segment into ranges of batches (`LogSpan`). Look up the range by `offset` and
+        // not by `position`. If a batch has a corrupt base offset, the caller may have computed a wrong `position` that
+        // lies in a later range.
         let index = spans.all.firstIndexAfter { $0.end.offset > offset }
         guard index < spans.all.count, case .consecutive = spans.all[index].kind else { return }
         let end = spans.all[index].end
@@ -191,8 +195,11 @@ extension SegmentSpans {
 }
 
 extension LocatedSpan {
-    /// Returns true if the digest of the batch headers in `file` differs from the manifest's digest for this run of
-    /// batches. Returns false if a header is unreadable, or if the run has no offset gaps and therefore no digest.
+    /// Computes a digest of this span's batch headers in `file`, and returns true if it differs from the digest in the
+    /// log's manifest file.
+    ///
+    /// Returns false if a header is unreadable, or if the manifest has no digest for this span. The manifest stores
+    /// digests only for spans with offset gaps.
     func hasWrongDigest(in file: any File) throws(LogError) -> Bool {
         guard let digest else { return false }
         return try Self.digest(of: bytes, in: file) ?? digest != digest

@@ -1,8 +1,9 @@
 internal import Bytes
 internal import Model
 
-/// The batches at the end of an active segment that are in memory, and may be missing from the segment's file
-/// (decision 0509). The tail holds one immutable *piece* for each append, so a read can share the pieces.
+/// The batches at the end of an active segment that are kept in memory and may not be in the segment's file yet
+/// (decision 0509). The bytes of each append stay in a separate immutable buffer (a *piece*), so a read can return
+/// these buffers without copying them.
 struct SegmentTail: Sendable {
     /// The maximum total size in bytes of the batches that a segment keeps in memory.
     static let sizeMax = 2 << 20

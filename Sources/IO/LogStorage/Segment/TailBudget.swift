@@ -1,10 +1,12 @@
 public import Ports
 internal import Synchronization
 
-/// The memory budget for the batches that the logs of one log directory keep in memory (their *tails*), together with
-/// the disk space that is reserved for these batches (decision 0509). A batch can be acknowledged before it is written
-/// to its segment file, and other writers can fill the disk in the meantime. The budget therefore lets batches stay in
-/// memory only while a placeholder file reserves `limit` bytes of disk space.
+/// The memory budget for the batches that the logs of one log directory have not yet written to their segment files
+/// (decision 0509). These batches are called the logs' *tails*.
+///
+/// The broker can acknowledge such a batch, so the later write must not fail because the disk has filled up. To
+/// guarantee space for the write, the budget reserves `limit` bytes on disk with a placeholder file. Without that
+/// reservation, the budget accepts no batches.
 ///
 /// All methods are thread-safe.
 public final class TailBudget: Sendable {
@@ -13,8 +15,8 @@ public final class TailBudget: Sendable {
     public let limit: Int
     private let path: String
     private let fileSystem: any FileSystem
-    /// A callback that runs before this budget frees the disk space that it has reserved for the in-memory batches. The
-    /// callback can keep other writers from taking the freed space.
+    /// A callback that runs just before `TailBudget` frees the disk space that it has reserved for writing the
+    /// in-memory batches. The callback lets the owner stop other writers, which could otherwise take the freed space.
     private let releasing: @Sendable () -> Void
     private let used = Atomic(0)
     private let isAllocated = Atomic(false)
@@ -22,9 +24,11 @@ public final class TailBudget: Sendable {
     /// held while that file is changed.
     private let heldBytes: Mutex<Int64>
 
-    /// Creates the memory budget. The budget uses the file at `path` to reserve disk space for writing the in-memory
-    /// batches. This initializer reserves no new space. If a previous process has left the file behind, the budget
-    /// reuses that file's space.
+    /// Creates a budget of `limit` bytes for the batches that logs keep in memory.
+    ///
+    /// These batches must later be written to disk, so the budget also reserves disk space for them, in the file at
+    /// `path`. This initializer does not allocate that space yet. If a previous process has left the file behind, the
+    /// budget reuses the file.
     public init(
         limit: Int, reservedIn path: String, on fileSystem: any FileSystem,
         releasing: @escaping @Sendable () -> Void

@@ -2,12 +2,12 @@ internal import Bytes
 internal import Ports
 internal import Synchronization
 
-/// The writer that appends a segment's in-memory batches (its tail) to the segment's file. The log's event loop and the
-/// running flushes share the writer.
+/// The writer that appends a segment's in-memory batches (its tail) to the segment's file. Both the log's event loop
+/// and background flushes call this writer. A lock allows only one write at a time, and is never held during a sync.
 ///
-/// The writer's lock serializes their writes, and is never held during a sync. Before the event loop changes the file
-/// in any other way, it writes all in-memory batches or cancels the writer. A flush that runs later then has nothing
-/// left to write, and cannot overwrite that change.
+/// The event loop can also change the file directly. A delayed flush must not overwrite such a change. Before the
+/// change, the event loop therefore either writes all in-memory batches or cancels the writer, so that the flush has
+/// nothing left to write.
 final class TailWriter: Sendable {
     let file: any File
     let budget: TailBudget
@@ -23,10 +23,11 @@ final class TailWriter: Sendable {
     /// The byte position up to which the file has the segment's batches. Reading it never blocks.
     var writtenEnd: Int { written.load(ordering: .acquiring) }
 
-    /// Writes the part of `tail` that the file lacks. On a full disk, the write uses the disk space that the
-    /// `TailBudget` has reserved. Blocks on disk I/O.
+    /// Writes the bytes of `tail` (the segment's in-memory batches) that are not in the file yet. If the disk is full,
+    /// the write uses the disk space that the `TailBudget` has reserved. Blocks on disk I/O.
     ///
-    /// A failed write needs no undoing, because it can leave only bytes that the next attempt writes again.
+    /// A failed write may leave some of these bytes in the file. No cleanup is needed, because the next attempt writes
+    /// the same bytes at the same position.
     func write(_ tail: SegmentTail) throws(FileError) {
         try isCancelled.withLock { isCancelled throws(FileError) in
             let start = writtenEnd

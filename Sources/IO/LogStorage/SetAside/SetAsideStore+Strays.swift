@@ -28,12 +28,15 @@ extension SetAsideStore {
         return entries
     }
 
-    /// Moves the deleted log at `source` into the set-aside store if a rebuild has replaced that log. The set-aside
-    /// store keeps removed data for an operator. A rebuild replaces a replica's log with a new copy from the leader.
+    /// Moves the log at `source` into the set-aside store if that log was left behind by a rebuild. The set-aside store
+    /// keeps removed data for an operator.
     ///
-    /// If the process stops during or just after the replacement, the old log stays on disk and is marked as deleted.
-    /// To recognize such a log, this method finds the new log by the ID in the directory name of `source`. The new log
-    /// can be in any log directory. Its manifest file shows whether it was rebuilt or only moved.
+    /// A rebuild replaces a replica's log with a new copy from the leader. If the process stops during or just after
+    /// the replacement, the old log stays on disk in a directory that is marked as deleted.
+    ///
+    /// The name of that directory contains the ID of the new log. This method searches all log directories for the log
+    /// with that ID. The new log's manifest file shows whether a rebuild created the new log, rather than a move
+    /// between log directories.
     ///
     /// - Returns: The store's new entry, or nil if the log at `source` was deleted for another reason.
     public func moveInIfRebuilt(
@@ -90,9 +93,9 @@ extension SetAsideStore {
         } catch {
             entry.topicID = nil
         }
-        // Report the records of a log without a topic ID as "possibly committed". Such a log has never been synced,
-        // because the first sync makes the topic ID durable. Producers have therefore received acknowledgements for its
-        // records only if the topic acknowledges writes before syncing them.
+        // A log's first sync makes its topic ID durable, so a log without a topic ID has never been synced. Its records
+        // can still have been acknowledged, if the topic acknowledges writes before syncing them. Report the records as
+        // "possibly committed" instead of "committed".
         if entry.topicID == nil, entry.impact == .committed { entry.impact = .possiblyCommitted }
     }
 }

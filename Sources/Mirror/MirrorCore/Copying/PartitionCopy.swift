@@ -30,8 +30,9 @@ package struct PartitionCopy {
         package var highWatermark: Offset
         package var logStartOffset = Offset.zero
         package var lastStableOffset = Offset.none
-        /// The estimated time at which the source broker read these records from its log. If the mirror's process was
-        /// paused, this time can be long before the response was received.
+        /// The estimated time at which the source broker read these records from its log. This time can be much earlier
+        /// than the time at which the mirror handles the response, for example if the mirror's process was paused after
+        /// it sent the request.
         package var time: Timestamp
 
         package init(_ records: SharedBytes, highWatermark: Offset, time: Timestamp) {
@@ -65,22 +66,23 @@ package struct PartitionCopy {
         package var hasGaps = false
     }
 
-    /// The maximum number of committed or aborted transactions that the mirror keeps in memory. The mirror needs these
-    /// transactions to find failover offsets that split no transaction.
+    /// The maximum number of committed or aborted transactions that the mirror keeps in memory for one partition. The
+    /// mirror needs these transactions to compute offsets at which a failover splits no transaction.
     ///
-    /// If the limit is exceeded, the mirror drops all of these transactions. Its pending attempts to find failover
-    /// offsets then become invalid.
+    /// If the limit is exceeded, the mirror forgets all of these transactions. It must then start the computation
+    /// again, with newly read high watermarks.
     static let endedTransactionsMax = 20_000
     /// The largest number of producers in `inputTopics`. At this limit, the entry with the lowest producer ID is
     /// dropped.
     static let inputProducersMax = 10_000
-    /// The maximum number of entries in `lagSamples`, and the minimum time between two entries. While the list is full,
-    /// no entry is added, so the reported lag can exceed the real lag.
+    /// The maximum number of entries in `lagSamples`, and the minimum time between two entries. A full list accepts no
+    /// new samples. The mirror later has to measure its lag from an older sample, which makes the reported lag too
+    /// high.
     private static let lagSamplesMax = 600
     private static let lagSampleInterval = Duration.seconds(1)
-    /// If the mirror lags behind the source by at least this time, it assumes that it may have missed tombstones. This
-    /// limit applies even if the topic's `delete.retention.ms` is longer, because someone may have lowered that config
-    /// temporarily without the mirror noticing.
+    /// The lag at which the mirror assumes that compaction on the source may have removed tombstones before the mirror
+    /// could copy them. The mirror does not rely on a longer `delete.retention.ms`, because someone may have lowered
+    /// that config temporarily without the mirror noticing.
     private static let trustedLagMax = Duration.seconds(2)
 
     package let partition: TopicPartition
@@ -104,11 +106,12 @@ package struct PartitionCopy {
     package private(set) var inputTopics: [ProducerID: Set<Identifier>] = [:]
     /// An offset at or after the end of the last data batch. Any batch beyond this offset is a transaction marker.
     package private(set) var dataEnd: Offset
-    /// The pending check for tombstones that the mirror may have missed, or nil if no check is needed. A check starts
-    /// when the mirror finds offset gaps that compaction has left in the source cluster's log. Until the check passes,
-    /// the mirror does not advance the offset at which a failover would end this log.
+    /// The pending `TombstoneCheck`, or nil if no check is needed. The caller fetches and compares the records for the
+    /// check, and then calls `concludeCheck()`.
     ///
-    /// The caller fetches and compares the records for the check, and then calls `concludeCheck()`.
+    /// Compaction in the source cluster can remove a tombstone before the mirror has copied it. So when the mirror
+    /// finds offset gaps that compaction has left, it checks that no tombstone was missed. Until the check passes, the
+    /// mirror does not advance the offset at which a failover would end this log.
     package var check: TombstoneCheck?
     /// The offset of the last fetch, if that fetch failed with OFFSET_OUT_OF_RANGE. The caller must then look up the
     /// source cluster's log start offset.
@@ -118,12 +121,13 @@ package struct PartitionCopy {
     private var isLastBatchCompacted = false
     private var endedTransactions: [TransactionPart] = []
     private var generationNumber: Int64
-    /// Samples of the source cluster's high watermark that the copy has not reached yet, each with the time of its
-    /// Fetch response. When the copy reaches a sample, the sample's time becomes `caughtUpTime`.
+    /// The source cluster's high watermarks that the mirror has not reached yet. Each entry also has the time of the
+    /// Fetch response that reported the high watermark. Once the mirror has copied all records below an entry's
+    /// `offset`, it sets `caughtUpTime` to that entry's `time`.
     private var lagSamples: [(offset: Offset, time: Timestamp)] = []
-    /// The copy position from before a skip, or nil. The mirror skips offsets when the source cluster has already
-    /// deleted their records. The value becomes nil again once the local log has been advanced past the skipped
-    /// offsets.
+    /// If the source cluster deletes records before they are copied, the mirror skips their offsets. This property
+    /// holds the position that the copy had reached before it skipped. It is nil if no offsets were skipped, or once
+    /// the local log has advanced past the skipped offsets.
     private var beforeSkip: LogProgress?
 
     /// Creates the state machine that continues to copy a partition from the end of the local log.
@@ -154,14 +158,14 @@ package struct PartitionCopy {
 
     // MARK: Cuts
 
-    /// A number that changes whenever the high watermarks that the mirror has read from the source cluster become
-    /// unusable. The mirror uses these high watermarks to compute the partition's failover offset, which is the offset
-    /// at which a failover would end the log.
+    /// A version number for the high watermarks that the mirror has read from the source cluster. The mirror uses these
+    /// high watermarks to compute the offset at which a failover would end the log. The number changes when the high
+    /// watermarks read so far are no longer safe for that purpose, for example after the source log was compacted.
     ///
-    /// The value is nil while no failover offset can be computed, which is the case:
+    /// The value is nil while that offset cannot be computed:
     ///
     /// - until the last copied batch has been compared with the source cluster's log;
-    /// - after a failure;
+    /// - after copying has failed;
     /// - while the mirror skips records that the source has deleted;
     /// - while the check for missed tombstones (`check`) is pending.
     package var generation: Int64? {
@@ -184,7 +188,7 @@ package struct PartitionCopy {
     package var offsetsSnapshot: OffsetsSnapshot { OffsetsSnapshot(tracker: tracker) }
 
     /// Moves the committed and aborted transactions from `tracker` to `endedTransactions`, and updates `inputTopics`.
-    /// This method also makes `tracker` immediately apply the consumer offset commits that it has been holding back.
+    /// Also applies the consumer offset commits that `tracker` has buffered since the call of `holdChanges()`.
     private mutating func collectEndedTransactions() {
         for transaction in tracker.transactions {
             if transaction.markerOffset != nil { endedTransactions.append(transaction) }
@@ -254,9 +258,10 @@ package struct PartitionCopy {
         _ = tracker.advanceLogStart(to: start)
     }
 
-    /// Receives the records of a fetch, and returns the batches that continue the local log.
+    /// Processes a Fetch response from the source cluster, and returns the batches to append to the local log.
     ///
-    /// - Throws: An error if a batch is corrupt. The copy is then unchanged, and the fetch can be repeated.
+    /// - Throws: An error if a batch is corrupt. This `PartitionCopy` has not advanced in that case, so the caller can
+    ///   repeat the fetch.
     package mutating func receive(
         _ response: Response, of fetch: BackupSession.Fetch, rules: GapRules, now: Timestamp
     ) throws(BackupError) -> Append {
@@ -284,9 +289,11 @@ package struct PartitionCopy {
         if !read.batches.isEmpty { isLastBatchCompacted = read.endsWithCompactedBatch }
         collectEndedTransactions()
         tracker.confirmedEpoch = fetch.leaderEpoch
-        // If the source log has been compacted, invalidate the source high watermarks that the mirror has read so far,
-        // so that no failover truncates the log at these offsets. Such a truncation could lose a key: compaction may
-        // have removed the key's older record, and the truncation would remove the key's newer record.
+        // The mirror uses high watermarks that it has read from the source as the offsets at which a failover truncates
+        // the log. If the source log has been compacted, the high watermarks that were read so far are unsafe, so
+        // invalidate them. For example, compaction removes a key's record below such an offset because the key has a
+        // newer record above it. A truncation at that offset would remove the newer record too, and the key would be
+        // lost.
         if read.hasGaps || isCompacted { generationNumber += 1 }
         if read.hasGaps { noteGap(in: response, rules: rules, now: now) }
         check?.skip(to: response.logStartOffset)
@@ -307,11 +314,11 @@ package struct PartitionCopy {
 
     // MARK: Compaction
 
-    /// Handles an offset gap that compaction has left in the source cluster's log.
+    /// Handles an offset gap that compaction has left in the source cluster's log. If the mirror lags far behind, this
+    /// method starts a check for tombstones that compaction removed before the mirror could copy them.
     ///
-    /// The source keeps each tombstone and transaction marker for `delete.retention.ms`, so a mirror with a smaller lag
-    /// has missed none of them. If the lag has reached `delete.retention.ms` or the fixed limit `trustedLagMax`, this
-    /// method starts a check for missed tombstones.
+    /// The source keeps tombstones and transaction markers for `delete.retention.ms`. The check starts if the lag is at
+    /// least that long, or at least `trustedLagMax`.
     private mutating func noteGap(in response: Response, rules: GapRules, now: Timestamp) {
         check?.extendSearch(to: response.highWatermark)
         let trustedLag = min(rules.tombstoneRetention, Self.trustedLagMax)
@@ -324,9 +331,9 @@ package struct PartitionCopy {
     /// transaction that began below the source's last stable offset.
     private mutating func checkMarkers(with response: Response) {
         let stable = response.lastStableOffset
-        // Skip this check if the source's last stable offset equals its log start offset. Kafka never reports a last
-        // stable offset below the log start offset, so a transaction that began before the log start offset may still
-        // be open in the source.
+        // A transaction that began below the last stable offset has normally ended. However, if an open transaction
+        // began below the log start offset, Kafka reports the log start offset as the last stable offset. Do not report
+        // a missing marker if these two offsets are equal, because the transaction may still be open.
         guard position >= response.highWatermark, stable > response.logStartOffset,
             let transaction = tracker.progress.openTransactions.first(where: {
                 $0.offsets.lowerBound < stable
@@ -352,18 +359,15 @@ package struct PartitionCopy {
 
     // MARK: Deleted records
 
-    /// Returns the batches that fill the offset gap between the end of the local log and the source's log start offset.
-    /// Such a gap arises when the source cluster deletes records before the mirror has copied them.
+    /// Returns placeholder batches for the records that the source cluster deleted before the mirror could copy them.
+    /// The placeholders go between the end of the local log and the source's log start offset:
     ///
-    /// The result contains these batches:
-    ///
-    /// - An abort marker for each transaction that is open in the local log. The source may have deleted the
-    ///   transaction's real marker, and without a marker the transaction would block `read_committed` consumers
-    ///   forever.
+    /// - An abort marker for each transaction that is open in the local log. The source may have deleted the real
+    ///   marker. Without a marker, the transaction would block `read_committed` consumers forever.
     /// - If the source's log is empty, an empty batch that advances the local log to the source's end offset.
     ///
-    /// These batches are temporary. The local log start offset moves past them when the mirror next stores the end
-    /// offsets for a failover.
+    /// The placeholders do not stay in the log for long. The mirror's next update of its failover offsets also advances
+    /// the local log start offset past the placeholders.
     private mutating func gapFillingBatches(
         from old: LogProgress, to start: Offset, before batches: SharedBytes, now: Timestamp
     ) -> [SharedBytes] {
@@ -376,9 +380,9 @@ package struct PartitionCopy {
                 offset: old.position + Int64(index), leaderEpoch: epoch)
         }
         let end = old.position + Int64(filler.count)
-        // Each abort marker in `filler` takes one offset. All markers must lie below the source's log start offset
-        // (`start`), and below the first fetched batch. That batch can begin below `start`, because a log start offset
-        // can lie inside a batch.
+        // Check that there are enough free offsets for the abort markers in `filler`, which take one offset each. The
+        // markers must end before the source's log start offset (`start`). They must also end before the first fetched
+        // batch, which begins below `start` if `start` lies inside that batch.
         let limit =
             batches.isEmpty
             ? start : Offset(Int64(bitPattern: batches.integer(at: 0, as: UInt64.self)))

@@ -2,13 +2,13 @@ internal import Bytes
 package import Model
 package import Records
 
-/// The check that a mirror has missed no tombstone in a partition. The check runs after the mirror has read offset gaps
-/// that compaction left in the source cluster's log (docs/design/mirror.md).
+/// The check that a mirror has not missed a tombstone in a partition (docs/design/mirror.md). The source cluster's
+/// compaction can remove a tombstone before the mirror has copied it. The mirror runs this check after it has found
+/// offset gaps in the source's log.
 ///
-/// The check reads the local log and the source's log side by side, and tracks the local records that the source no
-/// longer has. For each such record, the local log must have a later record with the same key. Otherwise the source has
-/// removed that key's tombstone before the mirror copied the tombstone. The result does not depend on
-/// `delete.retention.ms`.
+/// The check compares the local log with the source's log, to find the local records that the source has removed. For
+/// each of these records, it searches the local log for a later record with the same key. If there is no later record,
+/// the mirror has missed that key's tombstone. The result does not depend on `delete.retention.ms`.
 package struct TombstoneCheck {
     package enum Verdict: Equatable {
         case pending
@@ -30,15 +30,15 @@ package struct TombstoneCheck {
     private var removed = LatestValues()
     /// The end offset of the records that the current pass over the log checks.
     private var passEnd: Offset
-    /// The offset at which the search for later records with the same key ends.
+    /// The offset at which this check stops searching for a newer record with the same key.
     ///
-    /// When the source cluster's compaction has removed a record, `TombstoneCheck` searches for the later record that
-    /// has replaced it. The value is a high watermark of the source cluster, so that later record must lie below this
-    /// offset.
+    /// The source cluster's compaction removes a record when a newer record has the same key. For each removed record,
+    /// this check searches for the newer record. The newer record must lie below the source cluster's high watermark,
+    /// so that high watermark is the end of the search.
     private var searchEnd = Offset.zero
-    /// The offset of a local record whose tombstone the mirror may have missed. The source cluster seems to have
-    /// deleted the record, but the local log has no tombstone for it. The previous pass over the log found this record,
-    /// and the current pass must confirm the finding.
+    /// The offset of a local record that the source cluster seems to have deleted, although the local log has no
+    /// tombstone for the record's key. The mirror may have missed that tombstone. The check reads the log once more to
+    /// confirm this suspicion.
     private var suspect: Offset?
 
     package init(below end: Offset, keysMax: Int = 1 << 18) {
@@ -47,8 +47,8 @@ package struct TombstoneCheck {
 
     /// Raises `searchEnd` to the source cluster's `highWatermark`.
     ///
-    /// When the source's compaction has removed a record, `TombstoneCheck` searches up to `searchEnd` for a later
-    /// record with the same key. That later record can be anywhere below the high watermark.
+    /// If the source's compaction has removed a record, `TombstoneCheck` looks for the later record with the same key
+    /// that replaced it. That later record can be anywhere below the high watermark, so the search must reach that far.
     mutating func extendSearch(to highWatermark: Offset) {
         searchEnd = max(searchEnd, highWatermark)
     }
@@ -114,9 +114,9 @@ package struct TombstoneCheck {
         let first = removed.firstRetainedOffset
         if let first, first == suspect { return .missed(first) }
         guard first != nil || passEnd < checkedEnd else { return .passed }
-        // Start another pass over the log. If the previous pass found a record whose tombstone is missing, the new pass
-        // checks that record again. The second check is needed because local compaction may have removed both the
-        // record and its tombstone during the previous pass.
+        // Start another pass over the log. If the previous pass found a record that seems to lack its tombstone, the
+        // new pass checks that record again. The first finding can be a false alarm: the pass reads the record, local
+        // compaction removes both the record and its tombstone, and the pass then finds no tombstone.
         (position, suspect) = (first ?? passEnd, first)
         (removed, passEnd) = (LatestValues(), checkedEnd)
         return .pending

@@ -5,16 +5,16 @@ package import Model
 /// The progress of the mirror in copying one partition. The mirror's coordinator uses this progress to choose the
 /// partition's failover cut, which is the offset at which a failover would end the log.
 package struct CopyProgress {
-    /// A partition counts as lagging if its copy is at least this far behind the source cluster. When the mirror's
-    /// coordinator chooses the offsets at which a failover would end the logs, it does not wait for a lagging
-    /// partition. The coordinator chooses that partition's offset later.
+    /// A partition counts as lagging if its copy is at least this far behind the source cluster. The mirror's
+    /// coordinator regularly chooses, for each partition, the offset to which a failover would truncate the copy. The
+    /// coordinator postpones that choice for a lagging partition, so that the other partitions do not have to wait.
     package static let lagMax = Duration.seconds(2)
 
-    /// A version number for the mirror's copy of this partition (see `PartitionCopy.generation`).
+    /// A counter that changes whenever the source cluster's high watermarks that the mirror has already read become
+    /// unusable for this partition (see `PartitionCopy.generation`).
     ///
-    /// The mirror uses the source cluster's high watermarks to compute the offset at which a failover would end the
-    /// log. When the version number changes, the mirror must not use the high watermarks that it read before the
-    /// change. The value is nil while the mirror cannot compute that offset.
+    /// The mirror needs these high watermarks to compute the failover offset, at which a failover would end the log.
+    /// The value is nil while no failover offset can be computed.
     let generation: Int64?
     let position: Offset
     /// The offset below which the destination has committed the copied batches.

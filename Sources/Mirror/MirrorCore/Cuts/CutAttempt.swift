@@ -1,13 +1,14 @@
 package import BackupCore
 package import Model
 
-/// One attempt to find a failover cut. A cut is a set of offsets, one for each partition, at which a failover splits no
-/// transaction. The attempt holds the offsets that were read from the source cluster at one time. The cut can be
-/// computed once the mirror has copied the partitions up to these offsets.
+/// One attempt to find failover offsets (a *cut*): one end offset for each partition, chosen so that a failover splits
+/// no transaction. An attempt has three steps:
 ///
-/// A new attempt holds the group offsets, the source's log start offsets, and how far the mirror has copied each
-/// partition. The mirror's coordinator then reads all high watermarks of the source several times, and adds each
-/// reading as a `HighWatermarkReading`.
+/// 1. The attempt records the source's group offsets and log start offsets, and how far the mirror has copied each
+/// partition.
+/// 2. The mirror's coordinator reads all high watermarks of the source several times, and adds each result to the
+/// attempt.
+/// 3. When the mirror has copied the partitions up to these high watermarks, the cut can be computed.
 package struct CutAttempt {
     /// The source cluster's consumer group offsets. The mirror reads them before it reads any high watermark for this
     /// attempt.
@@ -21,9 +22,9 @@ package struct CutAttempt {
     }
 
     struct HighWatermarkReading {
-        /// The producers that had no transaction markers being written in the source cluster, according to the
-        /// transaction coordinators (see `ConsistentCut`). The order of the requests matters: the mirror first read the
-        /// previous high watermarks, then asked the coordinators, and then read `highWatermarks`.
+        /// The producers for which the source cluster's transaction coordinators had no markers left to write (see
+        /// `ConsistentCut`). The mirror must query the coordinators after it has completed the previous
+        /// `HighWatermarkReading`, and before it requests the `highWatermarks` of this reading.
         let producersWithoutPendingMarkers: Set<ProducerID>
         let highWatermarks: [TopicPartition: Offset]
     }
@@ -36,25 +37,26 @@ package struct CutAttempt {
     let sourcePartitions: Set<TopicPartition>
     let groupOffsets: GroupOffsets
     let logStarts: [TopicPartition: Offset]
-    /// The partitions for which this attempt can still determine a failover offset. Each entry has two values from the
-    /// time at which the attempt started:
+    /// The partitions for which this attempt can still find the offset at which a failover would end the log. Each
+    /// entry describes the mirror's copy of the partition at the start of the attempt:
     ///
-    /// - `generation` is a version number. If it changes, the high watermarks that were read earlier are no longer
-    ///   usable.
+    /// - `generation` is the value of `PartitionCopy.generation`. If that value changes later, the high watermarks that
+    ///   this attempt has read for the partition become unusable.
     /// - `position` is the offset up to which the mirror had copied the partition.
     private var copies: [TopicPartition: (generation: Int64, position: Offset)] = [:]
     private(set) var readings: [HighWatermarkReading] = []
     /// The sequence number of this `CutAttempt`. `CutHistory` numbers the attempts in ascending order.
     var number = 0
-    /// True if the mirror has sent its requests for the source cluster's high watermarks without waiting for the
-    /// previous responses. To infer the order in which the source executed these requests, the mirror must then assume
-    /// a minimum round-trip time (see `PipelinedReadings`).
+    /// True if the mirror has pipelined its requests for the source cluster's high watermarks. The source cluster can
+    /// execute pipelined requests out of order, so the mirror infers the order from the send and receive times. That
+    /// inference assumes that no round trip is much faster than the recently measured round trips (see
+    /// `PipelinedReadings`).
     package var assumesLinkDelay = false
-    /// The source cluster's high watermarks, as read just before the latest metadata check. A metadata check asks all
-    /// source brokers to confirm that the partitions and their leaders are unchanged.
+    /// The source cluster's high watermarks from just before the mirror last confirmed its cached metadata. To confirm
+    /// the metadata, the mirror checks that all source brokers still report the same partitions and leaders.
     ///
-    /// The value is nil if this `CutAttempt` does not rely on an earlier check. The mirror then runs a new check after
-    /// it has read the high watermarks for this `CutAttempt`.
+    /// The value is nil if this attempt needs a confirmation of its own, which follows the attempt's reads of the high
+    /// watermarks.
     package var confirmedHighWatermarks: [TopicPartition: Offset]?
 
     package init(
@@ -77,11 +79,11 @@ package struct CutAttempt {
     package var readingCount: Int { readings.count }
 
     /// Adds the result of one request for the source cluster's high watermarks. If a partition's high watermark is
-    /// missing or has decreased, this attempt no longer computes a failover offset for that partition.
+    /// missing or has decreased, this method removes the partition from this `CutAttempt`.
     ///
     /// - Parameter producersWithoutPendingMarkers: The producers that had no pending commit or abort markers, according
-    ///   to the source's transaction coordinators. The coordinators must have been queried between the previous high
-    ///   watermark request and this request.
+    ///   to the source's transaction coordinators. The caller must have queried the coordinators after the previous
+    ///   high watermark request and before the current request.
     package mutating func receive(
         highWatermarks: [TopicPartition: Offset], producersWithoutPendingMarkers: Set<ProducerID>
     ) {
@@ -95,12 +97,14 @@ package struct CutAttempt {
                 highWatermarks: highWatermarks))
     }
 
-    /// Returns true if the mirror must check the source cluster's metadata again after it has read the high watermarks.
-    /// In that check, all source brokers confirm that the partitions and their leaders are unchanged. Without the
-    /// check, the mirror could miss a transaction's writes to a new partition or to a new leader.
+    /// Returns true if the mirror must confirm its list of the source cluster's partitions and leaders after it has
+    /// read the high watermarks. To confirm the list, the mirror requests the metadata from all source brokers.
     ///
-    /// The result is always true if the mirror lags in a partition. The mirror has not seen that partition's newest
-    /// records, so it cannot rule out that they belong to a transaction.
+    /// An outdated list could hide a part of a transaction. For example, the transaction may have written to a new
+    /// partition that is missing from the list.
+    ///
+    /// The result is always true if the mirror lags behind the source in some partition, because the records that are
+    /// not copied yet might belong to a transaction.
     package func needsConfirmation(progress: [TopicPartition: CopyProgress]) -> Bool {
         confirmedHighWatermarks == nil
             || progress.contains {
@@ -109,11 +113,11 @@ package struct CutAttempt {
             }
     }
 
-    /// Returns true if `partition` may have a transaction that was open at some time since the mirror last verified the
-    /// source cluster's list of partitions and leaders.
+    /// Returns true if a transaction may have been open in `partition` at any time since the source brokers last
+    /// confirmed the mirror's cached metadata (the partitions and their leaders).
     ///
-    /// Such a transaction may also have written to a partition that is missing from the list, or to a leader that was
-    /// elected later. The high watermarks that the mirror has read would not include those writes.
+    /// Since that confirmation, the source cluster may have added a partition or elected a new leader. The mirror reads
+    /// high watermarks only from the leaders that it knows, so it could miss some of the transaction's writes.
     private func hasUnconfirmedTransactions(in partition: TopicPartition, _ copy: CopyProgress)
         -> Bool
     {
@@ -156,9 +160,10 @@ package struct CutAttempt {
         /// - The mirror could not read the source partition.
         /// - When the attempt began, the mirror had not yet compared the local log with the source cluster's log.
         /// - Since the attempt began, the mirror has found a gap in the source partition's offsets.
-        /// - Since the attempt began, another leader has taken over the copying.
-        /// - The partition may have a recent transaction that also wrote to a new partition or to a new leader. The
-        ///   attempt has not read the high watermark of that partition or leader (see `hasUnconfirmedTransactions`).
+        /// - Since the attempt began, another leader in this cluster has taken over the copying.
+        /// - A transaction may have been open in the partition since the mirror last checked the source cluster's
+        ///   metadata. If that metadata is outdated, the attempt could miss the transaction's writes to other
+        ///   partitions (see `hasUnconfirmedTransactions`).
         case invalid
     }
 
@@ -170,12 +175,12 @@ package struct CutAttempt {
         return copy.committedEnd >= end ? .reached : .behind
     }
 
-    /// Returns true if the mirror must copy more of `partition` before it can compute a failover offset from this
-    /// `CutAttempt`. The copy must reach the source cluster's high watermark that this `CutAttempt` has read.
+    /// Returns true if this attempt to compute failover offsets is still waiting for the mirror to copy `partition`.
+    /// The attempt has read the partition's high watermark in the source cluster, and the copy must reach that offset.
     ///
-    /// Returns false if `copy.generation` has changed, because such a change makes that high watermark unusable. A nil
-    /// `copy.generation` does not count as a change: after each reconnection, the value is nil until the mirror has
-    /// compared the local log with the source cluster's log.
+    /// `copy.generation` is a version number that changes when the high watermarks read so far become invalid. After
+    /// such a change, waiting is useless and the result is false. The number is temporarily nil after a reconnection,
+    /// which does not count as a change.
     func isPending(for partition: TopicPartition, _ copy: CopyProgress) -> Bool {
         guard let initial = copies[partition]?.generation, copy.generation ?? initial == initial
         else { return false }

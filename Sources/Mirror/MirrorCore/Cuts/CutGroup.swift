@@ -11,8 +11,8 @@ package import Model
 struct CutGroup {
     /// The topics in the order of their names.
     var topics: [MirroredTopic]
-    /// The group's only partition, if the group is one partition of a topic that no transactional producer uses.
-    /// Otherwise the value is nil, and the group contains all partitions of `topics`.
+    /// The only partition of this `CutGroup`, or nil if the `CutGroup` consists of all partitions of `topics`. A
+    /// partition forms a `CutGroup` by itself if no transactional producer uses its topic.
     var partition: TopicPartition?
     var producers: Set<ProducerID> = []
 
@@ -72,11 +72,11 @@ struct CutGroup {
 }
 
 extension MirroredTopicState {
-    /// True if the mirror is still copying the topic's existing records for the first time. Until that copy is
-    /// complete, the mirror has no offsets at which a failover could truncate the topic's logs.
+    /// True while the mirror is copying the topic's existing records for the first time. During that copy, the mirror
+    /// has no offsets at which a failover could end the topic's logs.
     ///
-    /// The value is false if the topic was created in the source cluster after the mirror last computed such offsets. A
-    /// failover treats that topic as empty.
+    /// A newly created source topic does not count as being in its first copy. The topic did not exist when the mirror
+    /// last computed such offsets, so a failover can simply treat the topic as empty.
     var isInFirstCopy: Bool { !hasCut && !isInCut }
 }
 

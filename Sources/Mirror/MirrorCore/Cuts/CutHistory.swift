@@ -3,20 +3,23 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// The state machine that keeps a mirror's recent attempts to find a failover cut (decision 0501). Each `CutAttempt`
-/// holds high watermarks of the source cluster, and is kept until the mirror has copied the partitions up to these
-/// offsets.
+/// The state machine that stores the data from which a mirror computes its failover offsets (decision 0501). These are
+/// the offsets, one for each partition, at which a failover can end the logs without splitting a transaction.
 ///
-/// The mirror's coordinator periodically appends an attempt, runs a `CutSelection`, and records the cut that it has
-/// stored in the metadata. The history is not persistent. A new coordinator starts without attempts, and the stored
-/// cuts remain valid.
+/// The mirror's coordinator periodically reads the source cluster's high watermarks, and appends them to this history
+/// as a `CutAttempt`. An attempt is kept until the mirror has copied the partitions up to its high watermarks. The
+/// coordinator computes the failover offsets with a `CutSelection`, stores them in the cluster metadata, and records
+/// them here.
+///
+/// The history exists only in memory. A new coordinator starts with an empty history, but the failover offsets in the
+/// cluster metadata remain valid.
 package struct CutHistory {
     /// Records when a partition's failover offset was last computed. The failover offset is the offset at which a
     /// failover would end the partition's log.
     struct Completion {
-        /// The sequence number of the last high watermark reading (`CutAttempt`) that was used to compute the
-        /// partition's failover offset. A failover would end the log at that offset. The mirror computes the next
-        /// failover offset only from later readings, so that no included transaction is excluded again.
+        /// The sequence number of the last `CutAttempt` (a reading of the source's high watermarks) that was used to
+        /// compute the partition's failover offset. The mirror computes the next failover offset only from later
+        /// attempts. An earlier attempt could move the offset back and drop a transaction that a failover now keeps.
         let number: Int
         /// The time up to which a failover would preserve the source partition's data, or nil if that time is unknown.
         /// A failover may lose records that were written to the source cluster after this time.
@@ -34,17 +37,17 @@ package struct CutHistory {
         var failingSince: Instant?
     }
 
-    /// The maximum number of snapshots of the source cluster's offsets (`CutAttempt`) that the mirror examines in one
-    /// search for failover offsets. The search goes from the newest usable snapshot to older snapshots. It stops as
-    /// soon as it finds offsets that split no transaction.
+    /// The maximum number of starting points that the mirror tries when it searches for failover offsets that split no
+    /// transaction. Each starting point is a stored snapshot of the source cluster's offsets (`CutAttempt`). The mirror
+    /// tries the newest snapshot first, and stops at the first success.
     static let startsMax = 6
-    /// The size limits of the history. `attemptsMax` limits the number of stored attempts (`CutAttempt`). An attempt
-    /// holds the offsets that were read from the source cluster at one time. `entriesMax` limits the total number of
-    /// partitions and group offsets in all attempts.
+    /// The size limits of the history, which stores snapshots of the source cluster's offsets (`CutAttempt`).
+    /// `attemptsMax` limits the number of snapshots. `entriesMax` limits the total number of partitions and group
+    /// offsets in all snapshots.
     ///
-    /// If a limit is exceeded, the history drops the attempts that are closest in time to their neighbors. The failover
-    /// offset of a lagging partition then advances less often. The limits never drop the newest attempts, which a
-    /// search for failover offsets examines (see `startsMax`).
+    /// If a limit is exceeded, the history drops snapshots where they are closest together in time. The newest
+    /// `startsMax` snapshots are always kept. With fewer snapshots, the offset at which a failover would truncate a
+    /// lagging partition advances in larger steps.
     package static let attemptsMax = 300
     private static let entriesMax = 250_000
 
@@ -57,8 +60,11 @@ package struct CutHistory {
 
     package var attemptCount: Int { attempts.count }
 
-    /// A warning for the operator, or nil. The warning says that recent failover offsets are transactionally consistent
-    /// only if the network delays to the source cluster's brokers are nearly equal (see `PipelinedReadings`).
+    /// A warning for the operator that a failover could split a transaction, or nil.
+    ///
+    /// The mirror sometimes has to assume that the network delays to all source brokers are nearly equal (see
+    /// `PipelinedReadings`). The warning is present if the mirror has recently relied on that assumption to compute the
+    /// offsets at which a failover would end the logs.
     package var linkDelayWarning: String? {
         guard attempts.contains(where: \.assumesLinkDelay) else { return nil }
         return
@@ -66,12 +72,10 @@ package struct CutHistory {
             + "brokers differ by at most 10 ms."
     }
 
-    /// Adds a `CutAttempt` to the history. A `CutAttempt` holds high watermarks of the source cluster, from which the
-    /// mirror computes the offsets at which a failover would end the logs. The caller must have finished reading these
-    /// high watermarks.
+    /// Adds `attempt` to the history, and drops the old attempts that no partition needs any more.
     ///
-    /// The method also drops each old `CutAttempt` that no partition needs any more.
-    ///
+    /// - Parameter attempt: High watermarks of the source cluster, from which the mirror computes the offsets at which
+    ///   a failover would end the logs. All requests for these high watermarks must have completed.
     /// - Parameter topics: The topics that are being copied.
     package mutating func append(
         _ attempt: CutAttempt, topics: [MirroredTopic], progress: [TopicPartition: CopyProgress]
@@ -90,9 +94,9 @@ package struct CutHistory {
         attempts.removeFirst(max(0, (firstPending ?? attempts.count - 1) - Self.startsMax))
         let fitting = Self.entriesMax / max(attempt.entryCount, 1)
         while attempts.count > max(min(fitting, Self.attemptsMax), Self.startsMax + 2) {
-            // The history is too long, so remove the attempt whose two neighbors are closest to each other in time.
-            // Never remove any of the newest `startsMax` attempts, because computing the failover offsets can require
-            // the high watermarks of several consecutive attempts.
+            // The history has too many entries. Thin it out by removing the entry whose two neighbors are closest to
+            // each other in time. Always keep the newest `startsMax` entries, because the mirror can need several
+            // consecutive entries to compute the offsets at which a failover would end the logs.
             let spans = (1..<attempts.count - Self.startsMax).map {
                 (index: $0, span: attempts[$0 + 1].time - attempts[$0 - 1].time)
             }
@@ -100,8 +104,11 @@ package struct CutHistory {
         }
     }
 
-    /// Stores the transactional producers that DescribeProducers has returned for the source cluster's partitions. The
-    /// caller must have sent the DescribeProducers requests after it added the newest `CutAttempt` to this history.
+    /// Stores the transactional producers that DescribeProducers has returned for the source cluster's partitions.
+    ///
+    /// The result is stored with the number of the newest `CutAttempt`, which is the newest snapshot of the source
+    /// cluster's high watermarks. The caller must add that snapshot first, and send the DescribeProducers requests
+    /// afterwards.
     ///
     /// - Parameter requested: The partitions in the requests. If a requested partition is missing from `producers`, the
     ///   request for that partition has failed.
@@ -120,20 +127,20 @@ package struct CutHistory {
         }
     }
 
-    /// Records that the failover offsets in `cut` have been stored in the cluster metadata.
+    /// Notes that `cut`, a set of offsets at which a failover would end the logs, is now stored in the cluster
+    /// metadata.
     ///
-    /// These offsets were computed from one reading of the source cluster's high watermarks. The mirror must not
-    /// compute later failover offsets from an older reading.
+    /// The method remembers from which high watermarks of the source cluster these offsets were computed. The mirror
+    /// must never compute new offsets from older high watermarks.
     package mutating func recordStored(_ cut: MirrorCut) {
         completions.merge(cut.attempts) { $1 }
-        // `cut.dataEnds` lists the partitions that the mirror has copied up to the newest high watermarks. Discard
-        // their DescribeProducers results, because the local logs now show which producers have written to these
-        // partitions.
+        // Discard the DescribeProducers results for the partitions in `cut.dataEnds`. The mirror has caught up with the
+        // source cluster in these partitions, so the local logs now show which producers have written to them.
         for partition in cut.dataEnds.keys { descriptions[partition] = nil }
     }
 
-    /// Records that the source cluster's partitions of `topics` did not change until `time`. For these topics, the
-    /// stored offsets at which a failover would truncate the logs were therefore still up to date at `time`.
+    /// Records that `topics` stayed unchanged in the source cluster until `time`. The failover offsets that the mirror
+    /// has already stored for these topics were therefore still current at `time`.
     package mutating func recordUnchanged(of topics: [MirroredTopic], until time: Timestamp) {
         let ids = Set(topics.map(\.id))
         for (key, completion) in completions where ids.contains(key.topicID) {
@@ -145,17 +152,20 @@ package struct CutHistory {
     /// Records that the request to store `cut` has failed. `cut` holds the offsets at which a failover would end the
     /// logs.
     ///
-    /// The controller may have stored `cut` despite the failure. The mirror therefore must not compute its next
-    /// failover offsets from data that is older than `cut`.
+    /// The controller may have stored these offsets despite the failure. So the mirror must not fall back to an older
+    /// `CutAttempt` when it chooses the next failover offsets.
     package mutating func recordUnconfirmed(_ cut: MirrorCut) {
         for (key, completion) in cut.attempts {
             completions[key] = Completion(number: completion.number, time: completions[key]?.time)
         }
     }
 
-    /// Returns the offset in a partition of `__consumer_offsets` below which the mirror can forget completed
-    /// transactions. The result is the lowest position in the partition that any stored `CutAttempt` uses to compute
-    /// failover offsets. Returns nil if no stored attempt uses the partition.
+    /// Returns the lowest offset in `partition` that the history still needs, or nil if it needs none. `partition` is a
+    /// partition of the source cluster's `__consumer_offsets`.
+    ///
+    /// Each stored `CutAttempt` can hold a snapshot of the group offsets, taken at some offset of `partition`. The
+    /// result is the offset of the oldest snapshot. The mirror can discard its in-memory state of the transactions that
+    /// ended below the result.
     package func firstNeededOffset(of partition: TopicPartition) -> Offset? {
         attempts.lazy.compactMap { $0.snapshots[partition]?.position }.min()
     }

@@ -5,9 +5,10 @@ package import Model
 
 /// Selects the new offsets at which a failover of a mirror would end the logs (decision 0501).
 ///
-/// Partitions that share transactions form a `CutGroup`. Each `CutAttempt` provides candidate offsets, which are based
-/// on the source cluster's high watermarks at one time. For each group, this type selects the newest attempt for which
-/// the mirror has copied all records up to these high watermarks.
+/// The mirror regularly reads the source cluster's high watermarks, and stores the results as `CutAttempt` values. A
+/// `CutAttempt` becomes usable once the mirror has copied all records up to its high watermarks. This type computes the
+/// offsets from the newest usable `CutAttempt`. It does so separately for each `CutGroup`, which is a set of partitions
+/// that share transactions.
 package struct CutSelection {
     /// The reason why the mirror cannot select new failover offsets for a set of partitions (`CutGroup`).
     package enum Obstacle: Equatable {
@@ -26,21 +27,23 @@ package struct CutSelection {
         /// The mirror does not know which transactional producers have written to this partition. A transaction in the
         /// other partitions may therefore include this partition too.
         case unknownProducers(TopicPartition)
-        /// The mirror must wait for this topic, because the topic has transactions and is not being copied. The mirror
-        /// does not wait for a topic that the operator has paused.
+        /// The mirror is not copying this topic, for example because the topic has failed. The mirror waits for the
+        /// topic before it advances the failover offsets of related topics. A topic that the operator has paused never
+        /// causes this wait.
         case notCopied(MirroredTopic)
     }
 
-    /// How long the mirror waits for an unreadable source partition. Any transaction might include that partition.
-    /// During the wait, the mirror therefore does not advance the offsets at which a failover would end the logs of
-    /// topics with transactions.
+    /// How long an unreadable source partition blocks all topics that have transactions. While a topic is blocked, the
+    /// mirror does not advance the offsets at which a failover would end the topic's logs. The block is needed because
+    /// any transaction might have written to the unreadable partition.
     ///
-    /// After the wait, the mirror assumes that no new producer has written to the unreadable partition. The partition
-    /// then delays only the topics to which its known producers write.
+    /// After this period, the mirror assumes that only the partition's already known producers write to the partition.
+    /// Only the topics to which these producers write stay blocked.
     package static let unreadableGracePeriod = Duration.seconds(5)
 
-    /// The reasons why some partitions get no new failover offsets (the offsets at which a failover would end the
-    /// logs). The list has one reason for each affected `CutGroup` of partitions.
+    /// The reasons why the mirror could not advance the offsets at which a failover would end some logs. The mirror
+    /// computes these offsets together for partitions that a transaction can span (a `CutGroup`). The list has one
+    /// reason for each `CutGroup` that could not advance.
     package private(set) var obstacles: [Obstacle] = []
     /// True if a partition has not been copied up to the newest high watermark of the source yet, but has little lag
     /// and is likely to get there soon.
@@ -55,13 +58,12 @@ package struct CutSelection {
     private var producers: [TopicPartition: Set<ProducerID>] = [:]
     private var partitionWithUnknownProducers: TopicPartition?
     private var found = MirrorCut()
-    /// The partitions for which new failover offsets have been found. A failover offset is the offset at which a
-    /// failover would end a partition's log.
+    /// The results of computing new failover offsets, which are the offsets at which a failover would end the logs.
     ///
-    /// Each failover offset is computed from one snapshot of the source cluster's offsets. The dictionary's key is the
-    /// index of that snapshot in `history.attempts`.
-    ///
-    /// `offsetTransactions` lists the transactions in `__consumer_offsets` that the failover would keep.
+    /// - The key is an index in `history.attempts`. It identifies the snapshot of the source cluster's offsets that the
+    ///   computation used.
+    /// - `partitions` are the partitions that got new failover offsets.
+    /// - `offsetTransactions` are the transactions in `__consumer_offsets` that a failover would keep.
     private var completed:
         [Int: (
             partitions: Set<TopicPartition>, offsetTransactions: [TopicPartition: [TransactionPart]]
@@ -134,8 +136,9 @@ package struct CutSelection {
             for id in ids { connected[id, default: []].insert(partition.topic) }
         }
         for copy in progress.values { connected.merge(copy.inputTopics) { $0.union($1) } }
-        // The group coordinators do not report which transactional producer has committed a group offset. Therefore
-        // assume that every transactional producer has committed offsets for every topic that has group offsets.
+        // A transaction can also commit consumer group offsets, but the group coordinators do not report which producer
+        // has committed an offset. Any producer may have done so. Add all topics with committed group offsets to each
+        // producer's set of topics.
         if case .fetched(let offsets) = newest.groupOffsets {
             let inputs = Set(offsets.keys.map(\.partition.topic))
             connected = connected.mapValues { $0.union(inputs) }
@@ -143,8 +146,10 @@ package struct CutSelection {
         return connected
     }
 
-    /// Finds the source partitions whose transactional producers are not all known, because the partitions have records
-    /// that the mirror has not copied yet. The mirror must send DescribeProducers requests for these partitions.
+    /// Finds the source partitions for which the mirror must send a DescribeProducers request.
+    ///
+    /// The mirror learns a partition's transactional producers from the records that it copies. If the mirror has not
+    /// copied all records yet, the remaining records may come from producers that it does not know.
     private mutating func findUnknownProducers(at newest: CutAttempt, now: Instant) {
         let states = Dictionary(topics.map { ($0.name, $0.state) }) { $1 }
         partitionsToDescribe = newest.sourcePartitions.filter { partition in
@@ -158,11 +163,12 @@ package struct CutSelection {
             else { return true }
             guard let state = states[partition.topic], state.phase != .paused else { return false }
             // DescribeProducers has been failing for this partition for longer than the grace period. Stop waiting for
-            // a response, and assume that all producers of the partition are already known. However, keep waiting in
-            // two cases:
+            // a response, and assume that the mirror already knows all of the partition's producers. That assumption is
+            // not made in two cases:
             //
-            // - The topic was created in the source cluster after the mirror last computed failover offsets.
-            // - The topic has transactions, and the partition's producers were never read.
+            // - The source topic is new: it was created after the mirror last computed the offsets for a failover.
+            // - The topic has transactions, but the mirror knows nothing about this partition's producers, either from
+            //   copied records or from an earlier DescribeProducers response.
             let isNew = !state.hasCut && !state.isInFirstCopy
             return isNew
                 || state.hasTransactions && progress[partition] == nil
@@ -196,10 +202,10 @@ package struct CutSelection {
         return complete(established, of: group)
     }
 
-    /// Computes the newest offsets at which a failover could end the logs of the topics in `included`. All of these
-    /// topics belong to `group`. The computation uses the high watermarks that the mirror has read from the source
-    /// cluster and stored in `history.attempts`.
+    /// Computes the newest offsets at which a failover could end the logs of the `included` topics without splitting a
+    /// transaction. The input is the source cluster's recent high watermarks (`history.attempts`).
     ///
+    /// - Parameter group: The partitions that a transaction can span. All `included` topics belong to this group.
     /// - Returns: Nil on success, or the reason why no new offsets could be computed.
     private mutating func complete(_ included: [MirroredTopic], of group: CutGroup) -> Obstacle? {
         let members = included.flatMap(group.partitions)
@@ -207,9 +213,9 @@ package struct CutSelection {
         let offsetsPartitions = group.producers.isEmpty ? [] : offsetsPartitions(of: group)
         var obstacle: Obstacle?
         // Each entry of `history.attempts` holds the source cluster's high watermarks at one point in time. An entry is
-        // usable only if the mirror has copied the partitions up to these high watermarks. `window` holds the indexes
-        // of consecutive usable entries that cover the same partitions. The failover offsets are computed from the
-        // oldest of these entries, with the help of the newer entries.
+        // usable only if the mirror has copied the partitions up to these high watermarks. `window` tracks a run of
+        // consecutive usable entries that cover the same partitions. The loop passes the whole run to `addCut`, which
+        // computes the offsets at which a failover would end the logs.
         var window: (indexes: Range<Int>, partitions: [TopicPartition])?
         var startCount = 0
         for (index, attempt) in history.attempts.enumerated().reversed() {
@@ -231,9 +237,9 @@ package struct CutSelection {
             (window, startCount) = ((indexes, partitions), startCount + 1)
             if let undecided = addCut(of: partitions, attempts: indexes, producers: group.producers)
             {
-                // No failover offsets can be computed from these high watermarks. If they are the newest usable high
-                // watermarks, report this failure. It replaces the reason why any newer high watermarks were unusable,
-                // such as records that the mirror has not copied yet.
+                // No failover offsets can be computed from this entry, so continue with the next older entry. In case
+                // all entries fail, keep the error of the first `addCut` call as the error to report. That error takes
+                // priority over the reasons for skipping unusable entries.
                 if startCount == 1 { obstacle = undecided }
                 continue
             }
@@ -250,11 +256,11 @@ package struct CutSelection {
         return obstacle
     }
 
-    /// Returns a warning if the mirror could not find out which transactional producers have written to a source
-    /// partition. The failover offsets may then split a transaction. Returns nil if there is no such partition.
+    /// Returns a warning if a failover could keep only part of a transaction, or nil otherwise. This risk exists if the
+    /// mirror could not find out which transactional producers have written to one of the source partitions.
     ///
-    /// - Parameter indexes: The indexes of the entries in `history.attempts` from which the failover offsets were
-    ///   computed.
+    /// - Parameter indexes: The entries of `history.attempts` from which the mirror has computed where the failover
+    ///   truncates the logs.
     private func uncertainty(ofCutAt indexes: Range<Int>) -> String? {
         let last = history.attempts[indexes.upperBound - 1]
         let unread = partitionsToDescribe.first {
@@ -286,17 +292,19 @@ package struct CutSelection {
             case .invalid: return .invalid(partition)
             }
         }
-        // The metadata stores the offset at which a failover would end each log. Reject `attempt` if it began with a
-        // high watermark below that offset, because the destination's leaders no longer track older transactions.
+        // For each log, the metadata stores the offset at which a failover would truncate it (`storedEnd`). The
+        // destination's leaders no longer track the transactions below that offset. So reject `attempt` if the first
+        // high watermark that it read for any log is below the log's `storedEnd`.
         return members.first { attempt.readings[0].highWatermarks[$0.name] ?? .none < $0.storedEnd }
             .map { .belowStoredCut($0.name) }
     }
 
-    /// Computes the offsets at which a failover would end the logs of `partitions`, and adds these offsets to the
-    /// result. The computation uses the source cluster's high watermarks that are stored in
-    /// `history.attempts[indexes]`.
+    /// Computes the failover offset of each of `partitions`, and adds these offsets to this selection. A failover
+    /// offset is the offset at which a failover would truncate the partition's log.
     ///
-    /// - Returns: Nil on success. Otherwise, the reason why the offsets cannot be computed from these high watermarks.
+    /// - Parameter indexes: The entries of `history.attempts` that provide the source cluster's high watermarks for the
+    ///   computation.
+    /// - Returns: Nil on success, or the reason why the offsets cannot be computed.
     private mutating func addCut(
         of partitions: [TopicPartition], attempts indexes: Range<Int>, producers: Set<ProducerID>
     ) -> Obstacle? {
@@ -313,8 +321,8 @@ package struct CutSelection {
                 return .invalid(partition)
             }
         }
-        // Keep only the transactions that overlap the period in which the high watermarks were read. A transaction that
-        // ended before that period, or that begins after it, cannot affect the failover offsets.
+        // Keep only the transactions that overlap the period in which the mirror read the high watermarks. Earlier and
+        // later transactions do not affect the offsets at which a failover would truncate the logs.
         let logs = partitions.map { partition in
             let start =
                 attempt.snapshots[partition]?.position

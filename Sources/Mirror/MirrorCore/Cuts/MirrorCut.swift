@@ -9,41 +9,46 @@ package struct MirrorCut {
     /// For each partition, the newly computed offset at which a failover would end the log. A partition is absent if no
     /// new offset was computed for it.
     package var partitions: [TopicPartition: MirroredTopicState.PartitionCut] = [:]
-    /// For each topic, the time up to which a failover would keep all records that were written in the source cluster.
-    /// A topic is absent until the current mirror coordinator has computed failover offsets for all of the topic's
-    /// partitions.
+    /// For each topic, the time up to which the topic is safe: a failover would keep every record that the source
+    /// cluster received before this time.
+    ///
+    /// A topic has an entry only after the current mirror coordinator has computed, for each of the topic's partitions,
+    /// the offset at which a failover would end the log.
     package var times: [Identifier: Timestamp] = [:]
     /// The committed offsets of the source cluster's consumer groups for `partitions`, as of the point at which a
     /// failover would end the logs.
     package var groupOffsets: [GroupPartition: GroupOffset] = [:]
-    /// True if the group offsets were read from `__consumer_offsets`. They then describe exactly the point at which a
-    /// failover would truncate the logs. False if the group offsets were fetched from the group coordinators, in which
-    /// case they can be older than that point.
+    /// True if `groupOffsets` holds exactly the offsets that the groups had committed at the point to which a failover
+    /// would truncate the logs. This is the case if the mirror has read them from `__consumer_offsets`. False if the
+    /// mirror has fetched them from the group coordinators instead, so that they can be older.
     package var hasExactOffsets = true
     /// True if a partition of `__consumer_offsets` could not be read, so that some groups are missing or outdated.
     package var lacksGroups = false
     /// The topics to which a transactional producer has written.
     package var transactionalTopics: Set<Identifier> = []
-    /// The topics that were left out when the mirror advanced the failover offsets of related topics. Topics are
-    /// related if the same transactional producer uses them. Failover offsets are the offsets at which a failover would
-    /// end a topic's logs.
+    /// The topics whose failover offsets did not advance together with the failover offsets of related topics. Failover
+    /// offsets are the offsets at which a failover would end the logs. Topics are related if the same transactional
+    /// producer uses them.
+    ///
+    /// For example, the mirror can skip a topic that it is still copying for the first time, so that the related topics
+    /// do not have to wait.
     package var omittedTopics: Set<Identifier> = []
-    /// The topics in which a failover might split a transaction, if the failover truncates the logs at this value's end
-    /// offsets. Each topic maps to the reason why the mirror cannot rule out such a split.
+    /// The topics in which a failover to the offsets in `partitions` might split a transaction. Each topic maps to the
+    /// reason why the mirror cannot rule out a split.
     package var uncertainties: [Identifier: String] = [:]
     package var maxProducerID: Int64 = -1
     /// The partitions that have an open transaction at their failover offset, which is the offset at which a failover
     /// would end the log.
     var partitionsWithOpenTransactions: Set<TopicPartition> = []
     /// For each partition, the end offset of the last data batch that the mirror has copied. This offset can be higher
-    /// than the partition's failover offset, which is the offset at which a failover would end the log.
+    /// than the offset at which a failover would end the log.
     ///
-    /// The dictionary omits a partition unless its failover offset is based on the source cluster's most recently read
-    /// high watermarks.
+    /// A partition has an entry only if its failover offset is up to date, that is, computed from the latest high
+    /// watermarks that the mirror has read from the source cluster.
     package var dataEnds: [TopicPartition: Offset] = [:]
-    /// For each partition, the sequence number and the time of the `CutAttempt` that determined where a failover would
-    /// end the partition's log. A `CutAttempt` is one attempt to choose these end offsets from the source cluster's
-    /// high watermarks.
+    /// For each partition, identifies the `CutAttempt` from which the partition's failover offset was computed. A
+    /// `CutAttempt` is a snapshot of the source cluster's high watermarks. Each value holds the sequence number and the
+    /// time of that snapshot.
     var attempts: [PartitionKey: CutHistory.Completion] = [:]
 
     package init() {}

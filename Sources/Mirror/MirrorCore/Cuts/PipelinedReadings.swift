@@ -1,20 +1,17 @@
 package import Model
 
-/// Collects the responses to pipelined requests to the source cluster, and determines the order in which the source has
-/// executed these requests (decision 0503).
+/// Collects the responses to pipelined queries, and determines the order in which the mirror's source cluster has
+/// executed the queries (decision 0503). Each query, or *reading*, asks either for all high watermarks or for the
+/// producers that have no pending transaction markers.
 ///
-/// A *reading* is one query of the source cluster. There are two kinds:
+/// The mirror compares successive readings to find offsets at which a failover would split no transaction. With Kafka's
+/// transaction protocol version 1, that comparison fails if a producer commits between every two readings of the high
+/// watermarks. To keep the readings close together, the mirror sends a query every `spacing`, without waiting for the
+/// previous response.
 ///
-/// - A query for all high watermarks.
-/// - A query for the producers that have no pending transaction markers.
-///
-/// To find failover offsets that split no transaction, the mirror needs readings that the source has executed one after
-/// the other. The mirror could wait for each response, but two readings of the high watermarks would then be two round
-/// trips apart. That is too long if a producer commits often with transaction version 1.
-///
-/// The mirror therefore starts a reading every `spacing`, without waiting for the previous response. It keeps a reading
-/// only if the send and receive times prove the order of execution. This proof assumes a minimum round-trip time: the
-/// shortest recently measured round trip to any source broker, minus `margin`.
+/// The source cluster can execute such overlapping queries out of order. This type infers the order from the send and
+/// receive times, and drops each reading whose place in the order is uncertain. It assumes that every round trip takes
+/// at least the shortest recently measured round-trip time minus `margin`.
 package struct PipelinedReadings {
     package enum Reading {
         case highWatermarks([TopicPartition: Offset])
@@ -63,22 +60,22 @@ package struct PipelinedReadings {
         steps.append(Step(reading: reading, sent: sent, received: received))
     }
 
-    /// Returns true if the result of `orderedReadings` may rely on an assumed minimum network delay.
+    /// Returns true if `orderedReadings` may have to infer the order in which the source cluster executed the requests.
     ///
-    /// Two requests overlap if the second request was sent before the first response arrived. Only for such requests
-    /// does `orderedReadings` need the assumption, to determine which request the source cluster executed first.
+    /// The order is certain if each request was sent after the previous response had arrived. Otherwise
+    /// `orderedReadings` infers the order by assuming that no round trip is much faster than `shortestRoundTrip`.
     package func assumesLinkDelay(shortestRoundTrip: Duration) -> Bool {
         let sorted = steps.sorted { $0.sent < $1.sent }
         return shortestRoundTrip > Self.margin
             && zip(sorted, sorted.dropFirst()).contains { $0.received > $1.sent }
     }
 
-    /// Returns the high watermarks that the source cluster has reported, in the order in which the source cluster
-    /// executed the requests. Each element is the result of one request. A request is omitted if its place in that
-    /// order is uncertain.
+    /// Returns the source cluster's responses to the high watermark requests, in the order in which the source cluster
+    /// executed the requests. A response is omitted if its place in that order is uncertain.
     ///
-    /// Each element also lists the producers that had no transaction marker in flight at some moment since the
-    /// preceding element was read.
+    /// The mirror also queries the transaction coordinators between two high watermark requests. Each element includes
+    /// the result of the queries since the preceding element: the producers for which no commit or abort marker was
+    /// being written.
     package func orderedReadings(shortestRoundTrip: Duration)
         -> [(
             highWatermarks: [TopicPartition: Offset],

@@ -2,17 +2,16 @@ package import Metadata
 package import Model
 internal import InternalRecords
 
-/// The state machine that tracks a planned failover (`--switch`). It decides when the mirror may make the source
-/// cluster's topics read-only. It also decides when the mirror has copied all records of these topics, so that the
-/// failover can finish.
+/// The state machine that tracks a planned failover (`--switch`). It makes two decisions (docs/design/mirror.md).
 ///
-/// The topics become read-only only after the transactions that were open at the start of the failover have ended.
-/// Otherwise, all producers would be blocked while the failover waits for one long transaction.
+/// First, it decides when the mirror may make the source cluster's topics read-only. The transactions that were open at
+/// the start of the failover must have ended by then. Otherwise, all producers would be blocked while the failover
+/// waits for one long transaction.
 ///
-/// The log of a read-only topic can keep growing: a transactional producer aborts its transaction after each rejected
-/// write, and each abort appends a marker. The failover therefore does not wait for the newest log end offsets.
-/// Instead, it waits for fixed offsets: the log end offsets from the mirror's first reading after the last data batch
-/// arrived (docs/design/mirror.md).
+/// Second, it decides when the mirror has copied all records, so that the failover can finish. Even a read-only log can
+/// keep growing, because each rejected transactional write leads to an abort marker. The mirror might never catch up
+/// with such a log. So once data batches have stopped arriving, the mirror reads the source's log end offsets and keeps
+/// them as a fixed target.
 package struct SwitchProgress {
     /// How long the mirror waits after the source cluster's topics have become read-only, before it reads their final
     /// log end offsets. The wait is needed because a Kafka broker reports a new config shortly before its logs apply
@@ -22,14 +21,16 @@ package struct SwitchProgress {
     /// stopped. This wait applies only if the topic could not be made read-only.
     private static let quietTime = Duration.seconds(5)
 
-    /// The time since which the source topics of the planned failover have been *quiet*: read-only, and without a new
-    /// data batch. The value is nil if a topic that must be read-only is writable.
+    /// The time at which the writes to the source topics stopped. The value is set when the topics have become
+    /// read-only, and is moved forward whenever another data batch arrives. The value is nil while the planned failover
+    /// still has to make a topic read-only.
     private var quietSince: Instant?
     /// For each partition, the end offset of the last data batch that the mirror has copied. The values are updated
     /// only when the mirror computes the offsets at which a failover would truncate the logs.
     private var dataEnds: [TopicPartition: Offset] = [:]
-    /// For each partition, the lowest log end offset that the source cluster has returned since the time `quietSince`.
-    /// Since that time, the source topics have been read-only and have received no data batches.
+    /// The source cluster's log end offset of each partition. The mirror must copy up to these offsets before the
+    /// planned failover can finish. If the source cluster reports several offsets for a partition, the lowest is kept.
+    /// The dictionary is cleared when a source topic turns out to be writable or receives new data.
     private var sourceEnds: [TopicPartition: Offset] = [:]
 
     /// The source cluster's high watermark of each partition when the planned failover (`--switch`) began.
@@ -69,9 +70,13 @@ package struct SwitchProgress {
         }
     }
 
-    /// Returns true if writes to the source cluster's topics have stopped for long enough to finish a planned failover.
-    /// If the result is true, the caller must first read the source's log end offsets, and only then compute the
-    /// offsets at which the failover ends the logs.
+    /// Returns true if the source cluster's topics have received no writes for long enough to finish a planned
+    /// failover.
+    ///
+    /// After a true result, the caller must take these steps in order:
+    ///
+    /// 1. Read the source cluster's log end offsets.
+    /// 2. Compute the offsets at which the failover ends the logs.
     package func isQuiet(_ topics: [MirroredTopic], now: Instant) -> Bool {
         let isWritable = topics.contains(where: \.state.areProducersStopped)
         let time = isWritable ? Self.quietTime : Self.fencePropagationDelay

@@ -11,9 +11,8 @@ package import Model
 /// therefore reuses the confirmed metadata between two polls. `CutAttempt.needsConfirmation` decides when the metadata
 /// must be confirmed again.
 package struct TopologyCache {
-    /// The interval between two Metadata requests with which the mirror polls the source cluster is this duration
-    /// multiplied by the number of source partitions. `MirrorSettings.refreshInterval` is the upper limit of the
-    /// interval.
+    /// Determines how often the mirror polls the source cluster with a Metadata request. The poll interval is this
+    /// duration multiplied by the number of source partitions, but at most `MirrorSettings.refreshInterval`.
     private static let pollIntervalPerPartition = Duration.milliseconds(5)
     /// The mirror confirms its cached metadata by sending Metadata requests to all source brokers. The interval between
     /// two confirmations grows with the size of the source cluster: by this duration for each partition, up to
@@ -46,12 +45,13 @@ package struct TopologyCache {
     /// return the same metadata. The value is nil if the cached metadata has not been verified in this way.
     package var confirmedHighWatermarks: [TopicPartition: Offset]? { confirmation?.highWatermarks }
 
-    /// Returns true if the cached metadata is recent enough for the consumer group offsets in `attempt`. If it is not,
-    /// the mirror must request the metadata from all source brokers again.
+    /// Returns true if the source's consumer group offsets in `attempt` are unchanged since all source brokers last
+    /// confirmed the cached metadata. Also returns true if `attempt` has no offsets from OffsetFetch. If the result is
+    /// false, the mirror must request the metadata from all source brokers again.
     ///
-    /// The result is false if the offsets from OffsetFetch have changed since all source brokers last confirmed the
-    /// metadata. The new offsets may come from a transaction, which an OffsetFetch response does not show. That
-    /// transaction may also have written to a new partition that the cached metadata lacks.
+    /// Changed offsets require new metadata because a transaction may have committed them. The same transaction may
+    /// have written to a new partition, which the cached metadata lacks. An OffsetFetch response does not show whether
+    /// a transaction was involved.
     package func covers(_ attempt: CutAttempt) -> Bool {
         attempt.fetchedOffsets == nil || attempt.fetchedOffsets == confirmation?.fetchedOffsets
     }
@@ -61,8 +61,9 @@ package struct TopologyCache {
         return readTime.map { now - $0 >= interval } ?? true
     }
 
-    /// Returns the source cluster's partitions and leaders from the cache. The cache holds only a result that all
-    /// source brokers have confirmed. Returns nil if the mirror's coordinator must send a new Metadata request.
+    /// Returns the source cluster's cached partitions and leaders. They are cached only after all source brokers have
+    /// returned the same metadata. Returns nil if the cache is empty or due for a refresh, in which case the mirror's
+    /// coordinator must send a Metadata request.
     package func topology(now: Instant) -> ClusterTopology? {
         isPollDue(now: now) ? nil : confirmation?.topology
     }
@@ -75,11 +76,12 @@ package struct TopologyCache {
         (readTime, self.partitionCount) = (now, partitionCount)
     }
 
-    /// Caches the source cluster's partitions and leaders (`topology`), after all source brokers have returned this
-    /// same metadata.
+    /// Caches the source cluster's partitions and leaders (`topology`). Call this method after every source broker has
+    /// returned the same `topology`.
     ///
-    /// - Parameter attempt: The latest attempt to choose the offsets at which a failover would end the logs. This
-    ///   attempt must have finished reading the source's high watermarks before the brokers returned `topology`.
+    /// - Parameter attempt: The mirror's latest attempt to compute the offsets at which a failover would end the logs.
+    ///   The order matters: first the attempt must finish reading the source's high watermarks, and only then may the
+    ///   brokers return `topology`.
     package mutating func recordConfirmation(
         of topology: ClusterTopology, after attempt: CutAttempt, now: Instant
     ) {

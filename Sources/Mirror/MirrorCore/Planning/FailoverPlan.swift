@@ -9,9 +9,8 @@ package import Model
 /// A topic without transactions keeps all copied records. A topic with transactions is truncated to its failover cut,
 /// which is a set of end offsets that splits no transaction, unless the operator chooses to keep all copied records.
 package struct FailoverPlan {
-    /// The maximum time span of records that a failover removes without the operator's confirmation. A failover may
-    /// remove the newest copied records so that no transaction is split. To remove a longer span, the operator must
-    /// pass `--exact`.
+    /// A failover can remove the newest copied records, so that no transaction is split. If these records cover a
+    /// longer period than this limit, the operator must confirm the removal with `--exact`.
     static let discardedPeriodMax = Duration.seconds(5)
     /// The maximum number of topics in the failover's summary, and the maximum number of partitions that the summary
     /// lists for one producer.
@@ -34,14 +33,14 @@ package struct FailoverPlan {
     /// topic. After the failover, the input records then count as processed although their output is missing.
     private var olderCopies: [String] = []
     private let choice: FailoverChoice
-    /// For each topic with transactions, how far the copied records extend beyond the failover offsets. The failover
-    /// offsets are the offsets at which a failover can end the logs without splitting a transaction.
+    /// The copied data that a failover would remove from each topic with transactions. A failover truncates the logs to
+    /// offsets at which no transaction is split.
     ///
-    /// `count` is the number of copied offsets beyond that point. `period` is the time span in which the records at
-    /// these offsets were written, or nil if the time span is unknown.
+    /// `count` is the number of offsets that the truncation would remove. `period` is the time span in which the
+    /// records at these offsets were written, or nil if the time span is unknown.
     private var offsetsBeyondCut: [(topic: Identifier, count: Int64, period: Duration?)] = []
-    /// Descriptions of the records beyond the failover offsets (the offsets at which a failover splits no transaction),
-    /// by producer ID. A producer has one line of text for each partition in which it has such records.
+    /// For each transactional producer ID, text that describes which of the producer's records the failover excludes.
+    /// There is one line for each affected partition, for example "orders-0 from offset 120".
     private var transactionsBeyondCut: [Int64: [String]] = [:]
 
     /// Plans the failover of the `selected` topics.
@@ -66,10 +65,10 @@ package struct FailoverPlan {
         }
         for var topic in selected {
             let state = topic.state
-            // Plan the offsets at which the failover ends the topic's logs, except in two cases:
+            // Choose the offsets at which the failover truncates the topic's logs. Skip the topic in two cases:
             // - The topic has already failed over.
-            // - The topic is in a failback (mirroring back to the original cluster), and its logs have not been
-            //   truncated yet. These logs still have records that differ from the mirror's source.
+            // - A failback (mirroring back to the original cluster) has begun, but has not yet removed the topic's
+            //   local records that the other cluster lacks.
             if !state.phase.isDetached, state.phase != .logTruncation,
                 !state.partitions.contains(where: \.keepsOwnRecords)
             {
@@ -113,22 +112,25 @@ package struct FailoverPlan {
             recordExcess(of: topic, reports, cutTime: cutTime, now: now)
             guard choice == .keepCopied else { return }
         } else if topic.name.isRepartitionTopic {
-            // Truncate a Kafka Streams repartition topic at the failover offsets that are stored in the metadata. The
-            // consumer group offsets were stored for the same point. Kafka Streams resumes from these group offsets, so
-            // it produces the discarded records again. The discarded range may be incomplete anyway, because Kafka
-            // Streams deletes the records that it has processed.
+            // For a Kafka Streams repartition topic, keep the failover offsets that are stored in the metadata. The
+            // failover discards the records beyond these offsets. That is safe, because Kafka Streams resumes from the
+            // consumer group offsets that were stored together with the failover offsets, and produces the discarded
+            // records again. Some of these records may be missing anyway, because Kafka Streams deletes the records
+            // that it has processed.
             return
         }
         for report in reports {
             var cut = topic.state.partitions[Int(report.index)]
             // By default, keep the records up to the high watermark, because every possible new leader has these
-            // records. With `--keep-copied`, keep the records up to the log end offset, because the leader's report
-            // describes the producers' transactions as of that offset.
+            // records. With `--keep-copied`, keep the records up to the log end offset. The failover needs to know
+            // which transactions are open where the log ends, and the partition leader reports them
+            // (`report.producers`) as of its log end offset.
             let end = choice == .keepCopied ? report.logEndOffset : report.highWatermark
             guard end > cut.endOffset else { continue }
-            // The failover will now end the log at `end` instead of `cut.endOffset`. `committedProducerIDs` lists the
-            // producers whose open transactions the failover commits. Keep a producer in that list only if the same
-            // transaction is still open at `end`. The failover must abort any later transaction of the producer.
+            // The failover will keep the records up to `end`, which is beyond the planned end of the log
+            // (`cut.endOffset`). The plan also lists producers whose open transactions the failover must commit
+            // (`committedProducerIDs`). Remove a producer from that list if its transaction ends within the additional
+            // records. Otherwise, the failover could commit the producer's next transaction, which must be aborted.
             let stillOpen = report.producers.filter {
                 (0..<cut.endOffset).contains($0.openTransactionOffset)
             }
@@ -153,12 +155,13 @@ package struct FailoverPlan {
         return Timestamp(now.rawValue - lag)
     }
 
-    /// Adds a warning if a failover could lose the output of an application that consumes a topic in `inputs` and
-    /// writes to `topic`.
+    /// Adds a warning if a failover could lose the output of an application that reads a topic in `inputs` and writes
+    /// to `topic`.
     ///
-    /// The output is at risk if the mirror has copied the input topic's group offsets up to a later time than the
-    /// records of `topic`. After a failover, the application would then skip input records whose output was never
-    /// copied. The mirror cannot detect whether such an application exists, unless the application uses transactions.
+    /// For example, the mirror has copied the input topic's group offsets as of 10:05, but the records of `topic` only
+    /// as of 10:00. After a failover, the application resumes at the offsets of 10:05, so five minutes of its output
+    /// stay missing. The warning is only a precaution: the mirror can detect such an application only if the
+    /// application uses transactions.
     private mutating func compare(
         output topic: Identifier, copiedUntil copyTime: Timestamp,
         with inputs: [(name: Identifier, time: Timestamp)]
@@ -172,8 +175,9 @@ package struct FailoverPlan {
         )
     }
 
-    /// Records what a failover with `--exact` would remove from the logs of a transactional topic: the number of
-    /// offsets, and the affected transactions. The failover's summary reports both to the operator.
+    /// Records how many offsets, and which transactions, a failover with `--exact` would remove from a transactional
+    /// topic. Such a failover truncates the topic's logs to offsets that split no transaction. The operator sees this
+    /// information in the summary of the failover.
     private mutating func recordExcess(
         of topic: MirroredTopic, _ reports: [ClusterMirrorReport.Partition], cutTime: Timestamp?,
         now: Timestamp
@@ -193,9 +197,9 @@ package struct FailoverPlan {
             }
             guard report.logEndOffset > cut.endOffset else { continue }
             count += report.logEndOffset - cut.endOffset
-            // A failover would remove the records beyond `cut.endOffset`. Estimate how long a period of writes would be
-            // lost. Use the mirror's replication lag for the estimate if the lag is known. The records' timestamps are
-            // only a fallback, because they can be event times instead of write times.
+            // A failover would remove the records beyond `cut.endOffset`. Estimate the time span in which these records
+            // were written. Use the mirror's replication lag if it is known. Otherwise use the records' timestamps,
+            // which are less reliable because they can be event times instead of write times.
             if let cutTime, report.isLagMeasured {
                 periods.append(max(now - cutTime - .milliseconds(report.lagMs), .zero))
             } else {

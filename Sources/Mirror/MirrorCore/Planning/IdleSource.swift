@@ -3,13 +3,12 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// The state of the source cluster at a moment when the mirror had fully caught up (decision 0520). At that moment, a
-/// failover would have kept all records of the source. The mirror uses this state to check whether the source has
-/// stayed idle since then.
+/// A snapshot of the source cluster's state, taken when a failover would have lost no records (decision 0520). The
+/// mirror compares later states with this snapshot to detect that the source is idle.
 ///
-/// While the source is idle, the mirror need not recompute the offsets at which a failover would end the logs. It polls
-/// only for new topics, configs and ACLs. The mirror still notices a change in a mirrored partition, because the
-/// destination's leaders keep fetching from the source.
+/// Normally, the mirror keeps computing the offsets up to which a failover would keep the copied records. While the
+/// source is idle, the mirror skips that work, and polls only for new topics, configs and ACLs. It still notices a
+/// change in a mirrored partition, because the destination's partition leaders keep fetching from the source.
 package struct IdleSource {
     package let topology: ClusterTopology
     private let phases: [TopicID: MirrorPhase]
@@ -42,12 +41,14 @@ package struct IdleSource {
     /// True if the mirror was copying at least one partition when this state was saved.
     package var hasPartitions: Bool { !partitions.isEmpty }
 
-    /// Returns an update that gives the stored failover offsets a newer timestamp, and leaves the offsets unchanged.
-    /// The update requires a confirmation from each partition leader in this cluster that the source partition has not
-    /// changed. Returns nil if a confirmation is missing.
+    /// Returns a metadata update that says that the stored failover offsets were still current at a later time. The
+    /// offsets themselves stay the same.
     ///
-    /// - Parameter queryTime: The time at which `progress` was requested from the leaders. The leaders measured their
-    ///   lags after this time.
+    /// Every partition leader in the destination cluster must have reported that its source partition is unchanged.
+    /// Otherwise this method returns nil.
+    ///
+    /// - Parameter queryTime: The time at which the mirror requested these reports (`progress`). The leaders measured
+    ///   their lags after this time.
     package func renewedCut(
         of topics: [MirroredTopic], _ progress: MirrorProgress, queryTime: Timestamp
     ) -> MirrorCut? {

@@ -46,14 +46,14 @@ extension MirrorPlanner {
         acls.filter { $0.binding == nil && $0.isAllow }
     }
 
-    /// Returns the metadata change that makes this cluster's copied ACLs match the source cluster's ACLs, or nil if
-    /// they already match.
+    /// Returns the metadata change that updates this cluster's copy of the source cluster's ACLs. Returns nil if the
+    /// copy is up to date.
     ///
-    /// The change can contain an ACL that Martlet cannot represent, for example because its operation code is unknown.
-    /// If such an ACL might deny access, the controller rejects the change.
+    /// Martlet cannot represent every source ACL: for example, an ACL can have an unknown operation code. If such an
+    /// ACL might deny access, the returned change includes it, and the controller will reject the change.
     ///
-    /// - Parameter configs: The configs of the source cluster's topics. They show whether the mirror is copying a topic
-    ///   back to this cluster after an earlier failover (a failback).
+    /// - Parameter configs: The configs of the source cluster's topics. If the topics have earlier failed over from
+    ///   this cluster to the source cluster, the configs record which ACLs existed at that failover.
     package func follow(
         acls all: [ClusterMirrorChange.Acl], configs: [Identifier: SourceTopicConfigs] = [:]
     ) -> ClusterMirrorChange? {
@@ -98,12 +98,12 @@ extension MirrorPlanner {
         let isCopied: Bool
         /// True if the source cluster once had this ACL and has deleted it.
         ///
-        /// The mirror can detect such a deletion only during a failback, when it copies topics back to this cluster
-        /// after a failover. At that failover, the cluster that is now the source stored a hash of each of its ACLs.
-        /// The mirror looks up this ACL in those hashes.
+        /// The mirror can detect such a deletion only during a failback. For example, cluster A fails over to cluster
+        /// B, and B stores a hash of each of its ACLs. Later, A mirrors the topics back from B. If B has the hash of an
+        /// ACL but lacks the ACL itself, B has deleted that ACL since the failover.
         let isRevoked: Bool
-        /// True if the ACL is a DENY rule that the mirror must keep because of an ALLOW rule. The mirror keeps that
-        /// ALLOW rule in this cluster, and the DENY rule denies some of the access that the ALLOW rule grants.
+        /// True if this ACL is a DENY rule that restricts an ALLOW rule that the mirror keeps. The mirror must keep the
+        /// DENY rule too, because the ALLOW rule alone would grant more access.
         var restrictsKeptRule = false
 
         /// True if the mirror must delete this ACL from the local cluster.
@@ -124,9 +124,9 @@ extension MirrorPlanner {
         image.forEachAcl { id, rule in
             guard !source.contains(rule) else { return }
             let acl = ClusterMirrorChange.Acl(rule)
-            // Treat the ACL as deleted in the source cluster only if the ACL is one that the mirror would copy
-            // (`isRelevant`). `acls` lists only such ACLs, so it does not show whether the source cluster still has any
-            // other ACL.
+            // This local ACL is missing from `acls`, the list from the source cluster. That list has only the ACLs that
+            // the mirror copies (`isRelevant`). An ACL that the mirror does not copy may still exist in the source
+            // cluster, so it must not count as deleted there.
             let isRevoked = hashes.contains(acl.stableHash) && isRelevant(acl, scopes)
             found.append(
                 LocalAcl(
@@ -144,9 +144,8 @@ extension MirrorPlanner {
 
     // MARK: Failbacks
 
-    /// The maximum number of ACL hashes for all topics of a mirror together. A failover records the hashes of the
-    /// existing ACLs in one metadata change (see `aclHashes(of:)`). This maximum keeps that change far below the size
-    /// limit of the metadata log.
+    /// The maximum total number of hashes that `aclHashes(of:)` returns. A failover stores a hash of each relevant ACL
+    /// in a single metadata change. This maximum keeps that change far below the size limit of the metadata log.
     private static let aclHashesMax = 50_000
 
     /// Returns, for each of `topics`, the hashes of this cluster's ACLs that concern the topic (docs/design/mirror.md).
@@ -183,10 +182,11 @@ extension MirrorPlanner {
         return result
     }
 
-    /// Returns the hashes of the ACLs that the source cluster had at the time of an earlier failover.
+    /// Returns the hashes of the ACLs that the topics had when they failed over from this cluster to the other cluster.
+    /// The other cluster stored these hashes during the failover.
     ///
-    /// The result is empty unless this mirror is a failback. In a failback, the topics have earlier failed over to the
-    /// current source cluster, and the mirror now copies them back to this cluster.
+    /// The result is empty unless this mirror is a failback, which copies the topics from the other cluster back to
+    /// this cluster.
     private func failoverAclHashes(in configs: [Identifier: SourceTopicConfigs]) -> Set<Int64> {
         Set(
             mirror.topics.flatMap { topic -> [Int64] in
@@ -209,11 +209,11 @@ private struct AclScope: OptionSet {
     static let unmirrored = AclScope(rawValue: 4)
 }
 
-/// A lookup table that determines which kinds of topics an ACL is related to: mirrored topics, topics that have failed
-/// over, or topics outside the mirror.
+/// A lookup table that finds the kinds of topics that an ACL belongs to. The kinds are mirrored topics, topics that
+/// have failed over, and topics outside the mirror.
 ///
-/// A topic ACL is related to the topics that its pattern matches. Any other ACL, such as a group ACL, is related to the
-/// topics for which its principal has a topic ACL in this cluster.
+/// A topic ACL belongs to the topics that its pattern matches. For any other ACL, such as a group ACL, the table looks
+/// up the topic ACLs that the same principal has in this cluster, and uses their topics.
 private struct AclScopes {
     static let anyPrincipal: Identifier = "User:*"
 

@@ -8,11 +8,12 @@ internal import TextFormats
 /// The metadata changes for the operator's commands that pause, resume or fail over mirrored topics. Repeating a
 /// command changes nothing.
 extension MirrorPlanner {
-    /// The mirror warns if a topic's failover offsets are older than the mirror's newest failover offsets by more than
-    /// this duration. Failover offsets are the offsets at which a failover would end the topic's logs.
+    /// A failover keeps each topic's records up to a certain time, which can differ between topics. The mirror warns
+    /// the operator if a topic's time is more than this duration behind the newest such time.
     private static let cutTimeDifferenceMax = Duration.seconds(5)
-    /// The time that the brokers add to the timeout of a planned failover (`--switch`) before they cancel it. If the
-    /// command-line tool is still running, the tool therefore cancels first, and can print the cause of the delay.
+    /// How long the brokers wait after a planned failover (`--switch`) has timed out before they cancel the failover.
+    /// This delay gives the command-line tool time to cancel the failover itself, and to print why the failover did not
+    /// finish.
     private static let switchGracePeriod = Duration.seconds(5)
 
     /// Returns the mirror's topics that a command selects. Throws if the command names a topic that the mirror does not
@@ -75,10 +76,12 @@ extension MirrorPlanner {
             + "and a selected topic can be incomplete."
     }
 
-    /// Throws if a planned failover (`--switch`) would be incomplete, which happens in two cases:
+    /// Throws if a planned failover (`--switch`) would leave a topic behind. There are two cases:
     ///
-    /// - The command selects a source topic that matches the mirror's patterns but is not mirrored.
-    /// - The mirror is a failback, and one of its selected topics exists only in this cluster (`leftoverTopics`).
+    /// - A topic of the source cluster matches both the command's and the mirror's topic patterns, but is not being
+    ///   mirrored.
+    /// - The mirror copies in the reverse direction after an earlier failover, and cannot copy one of its topics
+    ///   because that topic exists only in this cluster (`leftoverTopics`).
     package func checkSwitch(_ command: ClusterMirrorCommand, sourceTopics: [Identifier])
         throws(MirrorError)
     {
@@ -132,9 +135,8 @@ extension MirrorPlanner {
         return "These topics of the source are not mirrored and stay there: \(names)."
     }
 
-    /// Returns true if a topic has fallen behind the other topics during its initial copy. This means that the copy is
-    /// still running, and that only other topics have received new failover offsets since it began. Failover offsets
-    /// are the offsets at which a failover would end the logs.
+    /// Returns true if the topic's initial copy is still running, and the mirror's other topics have moved ahead in the
+    /// meantime. A failover would then keep the other topics up to a later time than this topic.
     private func isLeftBehindInFirstCopy(_ state: MirroredTopicState) -> Bool {
         state.isInFirstCopy && mirror.cutTime ?? .none > mirror.cutTime(of: state)
     }
@@ -153,12 +155,13 @@ extension MirrorPlanner {
             + "failover, a transaction that spans an omitted topic and another topic can be incomplete."
     }
 
-    /// Returns a warning if a failover would leave one of `topics` in a much older state than the most up-to-date
-    /// mirrored topic.
+    /// Returns a warning if one of `topics` lags far behind the other mirrored topics. A failover would then keep that
+    /// topic's records only up to a much earlier time than the records of the other topics.
     ///
-    /// That topic could then lack an application's output records, although the application's committed offsets show
-    /// the input records as processed. The mirror cannot always prevent this mismatch, because it recognizes related
-    /// input and output topics only if the application uses transactions.
+    /// For example, an application's output topic can lag behind its input topic. After a failover, output records
+    /// would be missing, although the committed offsets show the input as processed. The mirror can prevent this
+    /// mismatch only for applications that use transactions, because only transactions reveal which topics belong
+    /// together.
     package func olderCut(among topics: [MirroredTopic]) -> String? {
         let times = topics.filter { !$0.state.phase.isDetached && $0.state.hasCut }
             .map { (topic: $0.name, time: mirror.cutTime(of: $0.state)) }
@@ -203,8 +206,10 @@ extension MirrorPlanner {
         return "The mirror had stopped copying the topic before the failover. \(state.failure)"
     }
 
-    /// Returns the lines that `--stop` prints after the description of its `FailoverPlan`. In a dry run, the lines also
-    /// name the first paused or failed topic, whose failover would lack the source cluster's newer records.
+    /// Returns the notes that the failover command (`--stop`) prints after its plan.
+    ///
+    /// A topic that is paused or has failed lacks the source cluster's newer records. In a dry run, the notes include a
+    /// warning about the first such topic.
     package func notes(aboutFailoverOf topics: [MirroredTopic], isDryRun: Bool) -> [String] {
         let incomplete = topics.compactMap { topic in
             Self.reason(forNotCopying: topic.state).map {

@@ -40,13 +40,14 @@ extension MirrorPlanner {
         return inherited.setting.kind.canonical(value) != inherited.value
     }
 
-    /// Returns the compacted topics among the topics in `cut`.
+    /// Returns the topics in `cut` whose `cleanup.policy` includes `compact`.
     ///
-    /// Applying `cut` allows this cluster to compact more records of these topics. That compaction must use the source
-    /// cluster's current settings. The caller must therefore first read the high watermarks for `cut`, and then read
-    /// the source cluster's `compactionConfigs` of the returned topics.
+    /// This cluster compacts a mirrored topic only below its failover offsets, the offsets at which a failover would
+    /// truncate the logs. `cut` advances these offsets, so more records can be compacted. The source topic may have
+    /// disabled compaction before these records were written. To notice such a change, the caller must read the
+    /// source's `compactionConfigs` of the returned topics after it has read the high watermarks for `cut`.
     ///
-    /// - Parameter cut: A metadata change that advances the offsets at which a failover would end the logs.
+    /// - Parameter cut: The metadata change that advances the failover offsets.
     package func compactedTopics(in cut: ClusterMirrorChange) -> [Identifier] {
         cut.topics.map(\.name).filter { name in
             let overrides = image.dictionary(of: ConfigResource(.topic, name))
@@ -56,12 +57,12 @@ extension MirrorPlanner {
         }
     }
 
-    /// Adds the source cluster's topic configs to `cut` and returns the result. `cut` is a metadata change that
-    /// advances the offsets at which a failover would end the logs.
+    /// Returns `cut` with the source cluster's topic configs added. `cut` is a metadata change that advances the
+    /// failover offsets, which are the offsets at which a failover would end the logs.
     ///
-    /// This cluster compacts only the records below these offsets, so advancing the offsets exposes more records to
-    /// compaction. The configs must therefore be updated in the same change. Otherwise this cluster could compact
-    /// records that were written after the source topic had disabled compaction.
+    /// The configs and the offsets must change together, because this cluster compacts its logs up to the failover
+    /// offsets. Suppose that the source topic disables compaction and then receives new records. If the offsets
+    /// advanced before the config arrived, this cluster could compact these records.
     package func cut(
         _ cut: ClusterMirrorChange, applying configs: [Identifier: SourceTopicConfigs]
     ) -> ClusterMirrorChange {

@@ -10,11 +10,13 @@ package import Model
 /// Normally, a change stores new failover offsets. While the mirror cannot find new failover offsets, a change only
 /// advances the log start offsets.
 extension MirrorPlanner {
-    /// Returns true if `change` must be written to the metadata log. `change` is a result of
-    /// `store(_:finishesSwitch:)`.
+    /// Returns true if `change` must be written to the metadata log.
     ///
-    /// While a mirror is idle, its changes update only a timestamp. Such a change is written at most once a minute, so
-    /// that the mirror does not fill the metadata log.
+    /// While the source cluster is idle, the failover offsets stay the same, and a change only advances their
+    /// timestamp. Such a change is written at most once a minute, so that an idle mirror does not fill the metadata
+    /// log.
+    ///
+    /// - Parameter change: A metadata change that `store(_:finishesSwitch:)` has returned.
     package func isWorthStoring(_ change: ClusterMirrorChange) -> Bool {
         guard change.topics.isEmpty else { return true }
         guard change.cutTimeMs >= 0 else { return false }
@@ -122,11 +124,11 @@ extension MirrorPlanner {
             })
     }
 
-    /// Returns a message that explains why `topic` keeps the mirror from advancing the failover offsets (the offsets at
-    /// which a failover would end the logs).
+    /// Returns a message for the operator about a topic that takes part in transactions but is not being copied.
     ///
-    /// The topic takes part in transactions, but is not being copied. Newer failover offsets for only the other topics
-    /// could therefore split a transaction.
+    /// A failover truncates each log to an offset that the mirror has chosen in advance. The mirror cannot advance
+    /// these offsets while `topic` is not being copied. Otherwise a failover could keep a transaction's records in the
+    /// other topics, and lose the same transaction's records in `topic`.
     package static func explanation(ofNotCopied topic: MirroredTopic) -> String {
         let state = topic.state
         let cause =
@@ -141,13 +143,13 @@ extension MirrorPlanner {
     /// Returns the metadata change that advances this cluster's log start offsets toward the source cluster's log start
     /// offsets. Returns nil if no offset can advance.
     ///
-    /// Usually the log start offsets advance whenever the mirror stores new failover offsets (the offsets at which a
-    /// failover would end the logs). On a full disk, the mirror gets no new failover offsets, so it needs this separate
-    /// change to free disk space.
+    /// The mirror uses this change to free space on a full disk. Normally it advances the log start offsets together
+    /// with the failover offsets (the offsets at which a failover would end the logs). On a full disk, however, the
+    /// failover offsets stop advancing.
     ///
-    /// After a failover, a consumer group resumes at the group offset that the mirror stored last. The group may have
-    /// consumed further records in the source cluster since then. The change does not delete these records, because the
-    /// group would read them again.
+    /// The change keeps the records that a consumer group would read again after a failover. For example, the mirror
+    /// has stored offset 100 for a group, and the group has since reached offset 150 in the source cluster. A failover
+    /// would resume the group at offset 100, so the records from offset 100 on are kept.
     ///
     /// - Parameters:
     ///   - starts: The source's log start offsets.
@@ -168,8 +170,8 @@ extension MirrorPlanner {
                 }
             }
             for (index, partition) in topic.partitionNames.enumerated() {
-                // Do not advance the log start offset if the source cluster has deleted records that the mirror has not
-                // copied. Mirroring of such a topic fails, and the topic must keep the records that it has.
+                // Skip the partition if the source cluster has deleted records before the mirror could copy them.
+                // Mirroring of the topic fails in this case, and the local log must keep its records.
                 guard let start = starts[partition]?.rawValue,
                     start <= progress[topic.id, index]?.logEndOffset ?? -1
                 else { continue }

@@ -114,9 +114,9 @@ extension MirrorPlanner {
             if let partition = described.partitions.first(where: { !$0.problem.isEmpty }) {
                 return ["Partition \(topic.name)-\(partition.index): \(partition.problem)"]
             }
-            // Check whether this topic's failover offsets (the offsets at which a failover would end its logs) are too
-            // old or missing. The mirror-wide check would not notice, because it looks only at the newest failover
-            // offsets.
+            // Report a problem if this topic's failover offsets are too old or missing. These are the offsets at which
+            // a failover would end the topic's logs. The age check for the whole mirror looks only at the newest
+            // offsets of any topic, so it misses a single topic that has fallen behind.
             let state = topic.state
             guard !state.isInCut, state.phase != .stopping,
                 isOverdue(mirror.cutTime(of: state), at: now)

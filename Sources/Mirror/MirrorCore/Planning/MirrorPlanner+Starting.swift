@@ -27,9 +27,9 @@ extension MirrorPlanner {
     /// The metadata change for a `--start` command, and the messages that describe the change to the operator.
     package struct StartPlan {
         package var change = ClusterMirrorChange()
-        /// One line of text for each topic that has failed over earlier and is now mirrored again. The line states how
-        /// many offsets each cluster has written since the failover. It also names the consumer groups whose committed
-        /// offsets the command can change.
+        /// The messages for the topics that `--start` mirrors again after an earlier failover, one line for each topic.
+        /// Each line states by how many offsets the topic has grown in each cluster since the failover. The line also
+        /// names the consumer groups whose committed offsets `--start` might change.
         package var summary: [String] = []
         /// The message that rejects the command because it would remove records without the operator's consent, or nil
         /// if the command may proceed.
@@ -111,9 +111,8 @@ extension MirrorPlanner {
                         + "source. To move the topic back, start a mirror of this cluster in the other "
                         + "cluster, and switch that mirror.")
             case .adoptIfEmpty:
-                // Check for a mirroring cycle through a third cluster before checking that the topic is empty. The
-                // error message for a non-empty topic advises deleting the topic, which would be the wrong advice in a
-                // cycle.
+                // First check whether the source topic is itself mirrored from this topic through a third cluster. If
+                // it is, `checkIsEmpty` must not run, because its error would wrongly advise deleting this topic.
                 try checkCycle(candidate)
                 try checkIsEmpty(existing, progress)
                 state.beginAdoption()
@@ -171,9 +170,9 @@ extension MirrorPlanner {
     /// Returns the metadata change that starts to mirror a source topic whose name matches the mirror's patterns. The
     /// change creates the topic in this cluster, or uses an existing empty topic with the same name.
     ///
-    /// - Parameter isNew: True if the source topic was created after the mirror last computed the offsets at which a
-    ///   failover would truncate the logs. Until the next computation, a failover leaves the new topic empty. Every
-    ///   later computation must include the new topic, because a transaction may already have written to the topic.
+    /// - Parameter isNew: True if the source topic is newer than the mirror's current failover offsets (the offsets at
+    ///   which a failover would truncate the logs). These offsets treat such a topic as empty. All future failover
+    ///   offsets must cover the topic, because a transaction may already have written to it.
     package func discover(
         _ candidate: Candidate, isNew: Bool = true, progress: MirrorProgress,
         defaultReplicationFactor: Int, now: Timestamp
@@ -207,9 +206,9 @@ extension MirrorPlanner {
         return mirror.definition.unprotectedTopics.filter { !mirrored.contains($0) }
     }
 
-    /// Returns the metadata change that stores the names of the selected topics that the mirror cannot copy, or nil if
-    /// these names are stored already. A failover must report these topics, even if the source cluster is unreachable
-    /// by then.
+    /// Returns a metadata change that stores `names`, or nil if the names are already stored. `names` lists the topics
+    /// that are selected for mirroring but cannot be copied. Storing the names lets a failover report these topics even
+    /// when the source cluster is unreachable.
     package func record(unprotected names: [Identifier]) -> ClusterMirrorChange? {
         var definition = mirror.definition
         definition.unprotectedTopics = Array(names.prefix(Self.unprotectedTopicsMax))
@@ -320,12 +319,14 @@ extension MirrorPlanner {
         package init() {}
     }
 
-    /// Compares the topics that have failed over to this cluster with the same topics in the former source cluster.
+    /// Checks the topics that have failed over to this cluster. Returns the topics that are still writable in the
+    /// former source cluster, or that have diverged. A topic has diverged if it has received records in the former
+    /// source cluster after the failover.
     ///
     /// - Parameters:
     ///   - candidates: The topics in the former source cluster.
-    ///   - knownDiverged: The topics that an earlier comparison has found to have diverged. These topics are reported
-    ///     as diverged again, even if the former source cluster now shows no records from after the failover.
+    ///   - knownDiverged: The topics that an earlier call has reported as diverged. They are reported again, even if
+    ///     the former source cluster no longer has the diverging records.
     /// - Throws: `MirrorError` if `progress` lacks the log end offset of a partition in this cluster.
     package func compare(
         withFormerSource candidates: [Candidate], _ progress: MirrorProgress,
@@ -339,9 +340,9 @@ extension MirrorPlanner {
                 result.diverged.append(candidate.name)
             case .failedOver where knownDiverged.contains(candidate.name):
                 result.diverged.append(candidate.name)
-            // The topic has failed over to this cluster, but is still writable in the former source cluster, so report
-            // the topic. After a failover in the opposite direction, the other cluster's mirror reports the topic
-            // instead.
+            // The topic has failed over to this cluster, but the former source cluster still accepts writes to it. List
+            // the topic in `writable`, so that the operator gets a warning. If a topic has failed over to the other
+            // cluster, that cluster's mirror gives the warning.
             case .failedOver(let failover)
             where failover.promoted == .local && !candidate.configs.isFenced:
                 result.writable.append(candidate.name)
@@ -367,16 +368,16 @@ extension MirrorPlanner {
         }
         let unlimited = MirroredTopicState.PartitionCut.unlimited
         (state.phase, state.cutTimeMs) = (.logAlignment, max(origin.cutTimeMs, 0))
-        // Store the failback's time. The group coordinators use it to rewind older offset commits, which may refer to
-        // records that only this cluster has. Skip this step if a planned failover had moved the topic away from this
-        // cluster, because the other cluster then has all of this cluster's records.
+        // Store the time of this failback. Group offsets that were committed before this time may refer to records that
+        // only this cluster has, so the group coordinators later reset these offsets. No reset is needed if the topic
+        // left this cluster in a planned failover, because the other cluster then has all of the records.
         if failover.promoted == .local || !origin.wasSwitched {
             state.failbackTimeMs = now.rawValue
         }
         for index in state.partitions.indices {
-            // Copy a Kafka Streams repartition topic again from its start, because the local log may lack records that
-            // are still needed. The Streams application in the local cluster has deleted the records that it processed.
-            // However, the application in the source cluster may not have processed these records yet.
+            // Copy a Kafka Streams repartition topic again from its start. Streams deletes the records of a repartition
+            // topic once it has processed them, so the application in this cluster may have deleted records since the
+            // failover. The application in the source cluster may still need these records.
             let isShared = index < origin.partitions.count && !name.isRepartitionTopic
             state.partitions[index] = .init(
                 endOffset: unlimited, stableOffset: unlimited,
@@ -424,9 +425,9 @@ extension MirrorPlanner {
                     + "but has \(candidate.topic.partitionCount) in the source. Add the missing partitions in "
                     + "the source, or delete \(name) and its records in this cluster.")
         }
-        // An earlier planned failover (`--switch`) may have set configs that make this topic read-only. Overwrite only
-        // these configs with the source's values for now. The other configs are copied after the partition leaders have
-        // verified the records that both clusters share.
+        // An earlier planned failover (`--switch`) may have made this topic read-only by changing some of its configs.
+        // Undo that change by copying these configs from the source topic. The mirror copies all other configs later,
+        // after the partition leaders have verified the records that both clusters share.
         let unfencing = configChanges(of: name, to: candidate.configs).changes.filter {
             SwitchFence.configNames.contains($0.name)
         }
@@ -457,8 +458,8 @@ extension MirrorPlanner {
         }.compactMap { image.topic(named: $0) }
     }
 
-    /// The topics that a failback (a mirror in the reverse direction) selects but cannot copy, because they exist only
-    /// in this cluster. The list omits the topics that the operator has since deleted or excluded.
+    /// The topics that match a failback's name patterns but are missing in its source cluster, so the failback cannot
+    /// copy them. The list omits topics that the operator has deleted or excluded since the failback began.
     package var leftoverTopics: [Identifier] {
         let mirrored = Set(mirror.topics.map(\.id))
         return mirror.definition.leftoverTopicIDs.map { TopicID($0) }.filter {

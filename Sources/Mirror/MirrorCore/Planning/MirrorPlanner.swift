@@ -32,12 +32,13 @@ package struct MirrorPlanner {
         (self.clusterID, self.broker) = (clusterID, broker)
     }
 
-    /// Returns a `ClusterMirrorChange` with the changes in `topics`.
+    /// Combines the changes in `topics` into one `ClusterMirrorChange`.
     ///
-    /// If this change fails over the last mirrored topics, it also clears the mirror's list of topic name patterns.
-    /// Otherwise the mirror would start to copy new topics as soon as the source cluster is reachable again.
+    /// If `detached` contains the last topics that the mirror was still copying, the result also clears the mirror's
+    /// topic name patterns. If the patterns remained, the mirror would start to copy new topics as soon as the source
+    /// cluster is reachable again.
     ///
-    /// - Parameter detached: The topics that start to fail over with this change.
+    /// - Parameter detached: The topics whose failover begins with this change.
     func change(_ topics: [TopicChange], detaching detached: [MirroredTopic] = [])
         -> ClusterMirrorChange
     {
@@ -57,14 +58,14 @@ package struct MirrorPlanner {
 
     /// Returns the metadata change that moves a topic to another mirror phase.
     ///
-    /// The mirror periodically computes the offsets at which a failover would truncate the topic's logs. If the topic
-    /// is not copied in the new phase, the change also stores the time of the latest such computation.
+    /// If the new phase stops the copying of the topic, the change also stores the time up to which the topic's copy is
+    /// complete.
     func change(_ topic: MirroredTopic, to phase: MirrorPhase, failure: String = "") -> TopicChange
     {
         var state = topic.state
-        // The mirror stores one timestamp (`cutTime`) for all topics that it is copying: the time up to which the
-        // copies are complete. That timestamp keeps advancing, so save its current value in the topic's own state when
-        // the copying stops. Skip this step for the phase `logTruncation`, in which the copying has not begun yet.
+        // The mirror has one shared timestamp (`cutTime`) that says up to which time its topic copies are complete. The
+        // timestamp keeps advancing, so a topic that is no longer copied must save the current value in its own state.
+        // A topic in the phase `logTruncation` saves nothing, because its copying has not begun yet.
         if !phase.isCopying, phase != .logTruncation {
             (state.cutTimeMs, state.isInCut) = (mirror.cutTime(of: state).rawValue, false)
         }
@@ -74,9 +75,9 @@ package struct MirrorPlanner {
 
     // MARK: Progress of the destination
 
-    /// Returns the metadata change that moves topics to their next mirror phase once their partition leaders in this
-    /// cluster are ready, or nil if no topic is ready. These phase changes work even if the source cluster is
-    /// unreachable.
+    /// Returns the metadata change that moves topics to their next phase, for example from `logTruncation` to
+    /// `mirroring`. Returns nil if no topic changes its phase. The method needs only the progress reports of this
+    /// cluster's partition leaders, so it works even if the source cluster is unreachable.
     package func advance(_ progress: MirrorProgress) -> ClusterMirrorChange? {
         let ready = mirror.topics.filter { advance($0, progress) != nil }
         let hashes = aclHashes(of: ready.filter { $0.state.phase == .stopping }.map(\.name))
@@ -184,10 +185,9 @@ package struct MirrorPlanner {
         -> TopicChange
     {
         var (topic, failure) = (topic, topic.state.failure)
-        // A failback mirrors a topic back to its original cluster. If the operator has cancelled a failback to this
-        // cluster, this topic lacks the other cluster's newer records. The other cluster must then not conclude that
-        // the topic has failed over to this cluster, so clear the leader epoch of the failover (`failoverEpoch`). The
-        // operator can then start the failback again.
+        // Handle a cancelled failback. The operator had started to mirror the topic back to this cluster, but stopped
+        // before the other cluster's newer records were copied. Clear `failoverEpoch`, so that the other cluster does
+        // not mistake the cancellation for a failover to this cluster. The operator can then start the failback again.
         if topic.state.partitions.contains(where: \.keepsOwnRecords) {
             topic.state.failoverEpoch = -1
         }
@@ -284,11 +284,12 @@ package struct MirrorPlanner {
         }
     }
 
-    /// Returns a problem message for each read-only source topic that the mirror cannot make writable again.
+    /// Returns a problem message for each source topic that an earlier planned failover (`--switch`) has left
+    /// read-only.
     ///
-    /// A planned failover (`--switch`) makes a source topic read-only by changing its configs, and saves the original
-    /// configs in the mirrored topic's state. If that state is deleted during the failover, the mirror cannot restore
-    /// the original configs.
+    /// A planned failover makes a source topic read-only by changing the topic's configs. The mirror saves the original
+    /// configs in its own metadata. If that metadata is deleted during the failover, the mirror cannot restore the
+    /// configs, and the source topic stays read-only.
     package func problems(withFencesOf configs: [Identifier: SourceTopicConfigs]) -> [String] {
         mirror.topics.filter {
             $0.state.phase == .mirroring && $0.state.replacedConfigs.isEmpty

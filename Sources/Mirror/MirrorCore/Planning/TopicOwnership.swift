@@ -90,8 +90,8 @@ package enum TopicOwnership: Equatable {
         case adoptIfEmpty
         /// The mirror can start after it has truncated the local topic to the records that both clusters share.
         case align(Failover)
-        /// The mirror cannot start without the operator's consent, because it would remove records that only the local
-        /// topic has. The brokers would keep the removed records on disk, outside the log.
+        /// The mirror needs the operator's consent to start, because starting removes records that only the local topic
+        /// has. The brokers save a copy of the removed records on disk, outside the log.
         case requireConsent(Failover)
         /// The command is rejected, because the other cluster already mirrors the topic from this cluster. Mirroring in
         /// both directions would form a cycle.
@@ -165,8 +165,9 @@ extension MirroredTopicState {
     fileprivate func sharedRange(of index: Int) -> (end: Int64, markerCount: Int64) {
         guard index < partitions.count else { return (0, 0) }
         let cut = partitions[index]
-        // A negative `failoverEpoch` means that an attempt to fail the topic back was cancelled. The log then still
-        // ends with records that exist only in this cluster. Return `sharedEndOffset`, which excludes these records.
+        // `failoverEpoch` is negative if a failback of the topic was cancelled. In that case, the log still ends with
+        // records that the other cluster does not have. These records begin at `sharedEndOffset`, so return that
+        // offset.
         guard failoverEpoch >= 0 else { return (cut.sharedEndOffset, 0) }
         return (cut.endOffset, max(0, cut.failoverMarkerCount))
     }

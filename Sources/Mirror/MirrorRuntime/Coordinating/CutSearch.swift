@@ -9,10 +9,14 @@ internal import Model
 internal import Ports
 internal import ServerCore
 
-/// The driver of one search for new failover cuts, which are the offsets at which a failover would end the logs. The
-/// search reads the source cluster's high watermarks, and stores them in a `CutAttempt`. It waits briefly until the
-/// mirror has copied the records up to these offsets, and then computes the cuts with `CutSelection`. If a partition
-/// still lags, the coordinator keeps the attempt in its `CutHistory` for a later search.
+/// One search for the offsets at which a failover would end the mirrored logs. The search has three steps:
+///
+/// 1. Read the source cluster's high watermarks into a `CutAttempt`.
+/// 2. Wait briefly for the mirror to copy the records up to these high watermarks.
+/// 3. Compute the failover offsets with `CutSelection`.
+///
+/// If a partition has not been copied far enough, the mirror's coordinator keeps the `CutAttempt` for a later search
+/// (`CutHistory`).
 final class CutSearch {
     struct Outcome {
         let cut: MirrorCut
@@ -23,15 +27,16 @@ final class CutSearch {
     /// The delay before this search repeats a query. The search repeatedly reads the source cluster's high watermarks,
     /// and repeatedly asks the destination's partition leaders how far they have copied.
     private static let pause = Duration.milliseconds(20)
-    /// How long the mirror keeps searching for new failover offsets after its first attempt (`CutAttempt`). Failover
-    /// offsets are the offsets at which a failover would end the logs. During this time, the mirror waits for lagging
-    /// partitions or reads the high watermarks again.
+    /// The time limit of a search for the offsets at which a failover would truncate the logs. The time starts when the
+    /// search has completed its first `CutAttempt` (a snapshot of the source cluster's offsets). Until the time is up,
+    /// the search can wait for lagging partitions or take more snapshots.
     ///
-    /// The timeout is short because no topic gets new failover offsets until the search ends. One lagging topic
-    /// therefore delays all other topics.
+    /// The limit is short because all topics get their new offsets only when the search ends. Waiting for one lagging
+    /// topic delays all other topics.
     private static let waitTimeout = Duration.seconds(1)
-    /// How long the mirror pipelines its requests for the source cluster's high watermarks (see `PipelinedReadings`).
-    /// The mirror starts pipelining when it cannot decide whether a failover would keep a transaction.
+    /// How long the mirror reads the source cluster's high watermarks more frequently, by sending overlapping requests
+    /// (see `PipelinedReadings`). The mirror switches to this mode when its readings do not show whether a transaction
+    /// ended before or after the offsets at which a failover would truncate the logs.
     private static let overlapDuration = Duration.seconds(60)
 
     private let coordinator: MirrorCoordinator
@@ -56,8 +61,8 @@ final class CutSearch {
     /// Creates a search for the mirror's next failover offsets, which are the offsets at which a failover would split
     /// no transaction.
     ///
-    /// - Parameter reports: The reports in which the destination's partition leaders state how far they have copied the
-    ///   source. These reports were received before the search.
+    /// - Parameter reports: How far each partition has been copied from the source cluster, as reported by the
+    ///   partition leaders of the destination cluster before this search starts.
     init(
         for coordinator: MirrorCoordinator, _ planner: MirrorPlanner, in topology: ClusterTopology,
         reports: MirrorProgress
@@ -117,9 +122,9 @@ final class CutSearch {
         if coordinator.topologyCache.covers(attempt) {
             attempt.confirmedHighWatermarks = coordinator.topologyCache.confirmedHighWatermarks
         }
-        // Pipelining the requests for the high watermarks helps only if the round trip to the source cluster is long.
-        // The first attempt to find failover offsets uses pipelining anyway, because the pipelined requests also
-        // measure the round-trip time.
+        // Decide whether to pipeline the requests for the source cluster's high watermarks. Pipelining helps only if
+        // the round-trip time to the source cluster is long. The first attempt of each `CutSearch` (`deadline` is still
+        // nil) skips this test, because pipelined requests are also used to measure the round-trip time.
         let isUseful =
             deadline == nil || coordinator.roundTrips.shortest >= PipelinedReadings.roundTripMin
         guard isUseful, loop.now < coordinator.overlapEndTime else {
@@ -130,9 +135,10 @@ final class CutSearch {
         PipelinedHighWatermarkReader(of: partitions, in: topology, for: coordinator).run {
             [self] readings, failure in
             let roundTrip = coordinator.roundTrips.shortest
-            // The high watermark requests were pipelined, so the mirror must infer the order in which the source
-            // brokers executed them. Record whether that inference assumes a minimum network delay. A single source
-            // broker needs no such assumption, because a broker executes the requests of one connection in order.
+            // The mirror must know the order in which the source brokers executed the pipelined requests. A single
+            // broker executes them in the order in which they were sent. With several brokers, the mirror deduces the
+            // order from the send and receive times. For requests that overlap in time, it must assume a minimum
+            // network delay. Record whether the result depends on that assumption.
             attempt.assumesLinkDelay =
                 topology.brokers.count > 1
                 && readings.assumesLinkDelay(shortestRoundTrip: roundTrip)
@@ -142,9 +148,9 @@ final class CutSearch {
                     producersWithoutPendingMarkers: reading.producersWithoutPendingMarkers)
             }
             sourceFailure = sourceFailure ?? failure
-            // The loop above skips a response if the source brokers may have executed the pipelined requests in a
-            // different order than they were sent. If too few responses remain, read the high watermarks again, with
-            // one request at a time.
+            // `orderedReadings` has dropped each response whose place in the source cluster's execution order is
+            // uncertain. If `attempt` has received too few responses, read the high watermarks again, one request at a
+            // time.
             continueReadings(of: attempt)
         }
     }
@@ -180,9 +186,11 @@ final class CutSearch {
         }
     }
 
-    /// Requests the metadata from all source brokers, checks that it matches the cached metadata, and then finishes
-    /// `attempt`. A match proves that `attempt` has read its high watermarks from the current leaders. A match also
-    /// proves that the cached metadata includes all partitions of the source cluster.
+    /// Verifies that the source cluster's partitions and leaders still match the cached metadata, by asking every
+    /// source broker. Then finishes `attempt`.
+    ///
+    /// The high watermarks in `attempt` were requested with the cached metadata. A match proves that they came from the
+    /// current leaders, and that no partition was overlooked.
     private func confirm(_ attempt: CutAttempt) {
         source.confirm(topology) { [self] result in
             guard result.error == nil else { return fail(result.error) }
@@ -227,9 +235,11 @@ final class CutSearch {
             from: coordinator.history, topics: topics, progress: collectProgress(), now: loop.now)
     }
 
-    /// Sends DescribeProducers for the source partitions that have not been copied completely. The mirror needs their
-    /// transactional producers, because one transaction may have written both to the uncopied part of such a partition
-    /// and to other partitions.
+    /// Sends DescribeProducers for the source partitions that the mirror has not copied completely.
+    ///
+    /// A transaction can have records that the mirror has copied from one partition, and records that it has not copied
+    /// yet from another partition. A failover must not split such a transaction, so the mirror must know which
+    /// producers may have written the uncopied records.
     private func describeProducers(for selection: CutSelection) {
         let partitions = selection.partitionsToDescribe
         guard !partitions.isEmpty else { return conclude(selection) }

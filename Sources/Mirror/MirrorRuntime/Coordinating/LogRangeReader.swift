@@ -91,8 +91,8 @@ final class LogRangeReader {
     /// Extracts the offsets of `partitions` from the Fetch `responses`, and returns these offsets together with the
     /// ListOffsets results in `listed`.
     ///
-    /// `partitions` have had no recent writes. Fetch is a cheap way to read their offsets, because an incremental Fetch
-    /// response omits the partitions that have not changed.
+    /// - Parameter partitions: The partitions without recent writes. Their offsets are read with Fetch, which is cheap
+    ///   because an incremental Fetch response omits unchanged partitions.
     private func adding(
         _ spec: OffsetSpec, of partitions: [TopicPartition], from responses: [Responses],
         to listed: Offsets

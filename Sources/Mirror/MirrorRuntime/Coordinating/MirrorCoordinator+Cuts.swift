@@ -12,9 +12,9 @@ internal import Ports
 /// (`--switch`). A failover cut is a set of offsets, one for each partition, at which a failover can truncate the
 /// mirrored logs without splitting a transaction.
 extension MirrorCoordinator {
-    /// The interval at which the coordinator advances the start offsets of the mirrored logs during a period in which
-    /// it fails to compute new failover offsets. At other times, it advances the start offsets whenever it stores new
-    /// failover offsets.
+    /// The interval between attempts to advance the log start offsets of the mirrored logs while `takeCut` keeps
+    /// failing. Normally no separate attempts are needed, because a successful `takeCut` also stores new log start
+    /// offsets.
     private static let logStartInterval = Duration.seconds(5)
 
     /// Computes and stores new failover offsets, which are the offsets at which a failover would end the mirrored logs
@@ -68,12 +68,14 @@ extension MirrorCoordinator {
 
     /// Advances the log start offsets of the mirrored partitions toward the source cluster's log start offsets.
     ///
-    /// Normally, the log start offsets advance whenever the coordinator stores new failover offsets (the offsets at
-    /// which a failover would end the logs). This method is needed while some topics get no new failover offsets, for
-    /// example because a disk is full.
+    /// This method is a fallback. Normally, the coordinator advances the log start offsets whenever it updates the
+    /// offsets at which a failover would end the logs. That update can keep failing for some topics, for example
+    /// because a disk is full.
     ///
-    /// `then` receives true if the mirror's metadata has changed. The method reports no failure, because the
-    /// coordinator already reports the missing failover offsets and calls this method again later.
+    /// This method ignores its own errors. The coordinator already reports the failing update, and calls this method
+    /// again later.
+    ///
+    /// - Parameter then: Receives true if the mirror's metadata has changed.
     private func advanceLogStarts(
         of all: [MirroredTopic], in topology: ClusterTopology, _ planner: MirrorPlanner,
         _ progress: MirrorProgress, then: @escaping (_ hasChanged: Bool) -> Void

@@ -87,9 +87,9 @@ extension MirrorCoordinator {
         inspect(compared.filter { topics[$0] != nil }, new: new, in: topology) {
             [self] result, unreadable, progress in
             guard let found = result.value else { return then(result.map { _ in false }) }
-            // Fail if the configs of a new topic cannot be read, instead of continuing without that topic. A
-            // transaction may already have written to the topic. The topic must therefore be included when the mirror
-            // next computes the offsets to which a failover truncates the logs.
+            // Fail if the configs of a new topic cannot be read. If the mirror continued without the topic, it would
+            // ignore the topic when it computes the offsets to which a failover truncates the logs. A failover could
+            // then split a transaction that has written to the new topic.
             if let name = new.first(where: {
                 found.configs[$0] == nil && found.errors[$0] != .topicAuthorizationFailed
             }) {
@@ -156,9 +156,10 @@ extension MirrorCoordinator {
     /// Collects information about the topics to mirror, and passes three results to `then`:
     ///
     /// - The source cluster's configs of the topics in `known` and `new`.
-    /// - The topics in `new` on which the mirror lacks the READ permission. These topics must not be created in this
-    ///   cluster. They could never be copied, and would keep the failover offsets of other topics from advancing.
-    /// - The partition leaders' reports on the topics in `new` that already exist in this cluster.
+    /// - The topics in `new` that the mirror is not authorized to read. The mirror must not create these topics in this
+    ///   cluster. It could never copy them, and waiting for them would hold back the point to which the other topics
+    ///   can fail over.
+    /// - The state of the topics in `new` that already exist in this cluster, such as their log end offsets.
     private func inspect(
         _ known: [Identifier], new: [Identifier], in topology: ClusterTopology,
         then:
@@ -296,12 +297,13 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Submits independent metadata changes one after the other, so that a rejected change does not block the other
-    /// changes. `then` receives the revision of the mirror's metadata after the last change.
+    /// Submits independent metadata changes one at a time, so that a rejected change does not block the other changes.
+    /// `then` receives the revision of the mirror's metadata after the last change.
     ///
-    /// If a change fails with a retriable error, this method stops and passes the error to `then`. The mirror may then
-    /// still lack a new source topic, so the coordinator postpones the computation of new failover offsets. Offsets
-    /// that were computed without that topic could split a transaction that wrote to the topic.
+    /// If a change fails with a retriable error, this method stops and passes the error to `then`. The error makes the
+    /// mirror postpone the computation of the offsets at which a failover truncates the logs. The reason is that one of
+    /// the remaining changes might add a topic to the mirror. Offsets that were computed without that topic could split
+    /// a transaction that wrote to the topic.
     private func submit(
         _ changes: ArraySlice<(change: ClusterMirrorChange, newTopic: Identifier?)>,
         at revision: Int64,

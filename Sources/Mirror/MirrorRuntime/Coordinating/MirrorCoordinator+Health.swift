@@ -12,10 +12,10 @@ internal import ServerCore
 extension MirrorCoordinator {
     /// Returns the mirror's state for the health report, without sending a request.
     ///
-    /// Each topic's phase and the age of its failover offsets are computed from the current metadata and the current
-    /// time. A coordinator that is stuck therefore cannot keep reporting an old, healthy state.
+    /// The method computes two values afresh from the metadata and the clock: each topic's phase, and the age of the
+    /// offsets at which the topic would fail over. Cached values could make a stuck coordinator look healthy.
     ///
-    /// - Parameter own: The current report of the coordinator's shard.
+    /// - Parameter own: The current mirror progress of the shard that runs this coordinator.
     func healthData(with own: ClusterMirrorReport) -> MirrorHealthData.Progress? {
         let (context, image) = (manager.context, manager.context.image)
         guard let mirror = image.clusterMirror(name) else { return nil }

@@ -10,13 +10,14 @@ internal import Ports
 
 /// The checks that the mirror's coordinator runs while the source cluster is idle (decision 0520).
 ///
-/// Normally, the coordinator keeps computing new failover offsets, at which a failover can end the logs without
-/// splitting a transaction. That computation is expensive. While the source is idle, the coordinator only checks that
-/// the stored failover offsets are still up to date.
+/// The *failover offsets* are the offsets to which a failover would truncate the mirrored logs, so that no transaction
+/// is split. While the source cluster is active, the coordinator recomputes these offsets continually, which is
+/// expensive. While the source cluster is idle, the coordinator only checks that the stored offsets are still up to
+/// date.
 extension MirrorCoordinator {
-    /// If the source cluster is still idle, records that the stored failover offsets are still up to date, by advancing
-    /// their timestamp. The failover offsets are the offsets at which a failover would end the logs. If the source
-    /// cluster is no longer idle, this method clears `idleSource`.
+    /// Advances the timestamp of the stored failover offsets if the source cluster is still idle. These are the offsets
+    /// at which a failover would end the mirrored logs, and the new timestamp shows that they are still up to date. If
+    /// the source cluster is no longer idle, this method clears `idleSource` instead.
     ///
     /// This method sends no request to the source cluster. The source counts as idle as long as this cluster has
     /// fetched no change from the mirrored partitions or from the source's `__consumer_offsets`.
@@ -37,9 +38,8 @@ extension MirrorCoordinator {
             cut.times = cut.times.mapValues { _ in time }
             history.recordUnchanged(of: topics.filter(\.state.phase.isCopying), until: time)
             store(cut, planner) { [self] error in
-                // After an error, stop treating the source cluster as idle. The coordinator then no longer reuses the
-                // stored offsets at which a failover would end the logs, but computes them again. That computation
-                // reports the error if it persists.
+                // If storing the failover offsets has failed, stop treating the source cluster as idle. The coordinator
+                // then computes and stores new offsets in the normal way, and reports the error if it recurs.
                 if error != nil { idleSource = nil }
                 then()
             }
@@ -52,9 +52,9 @@ extension MirrorCoordinator {
     {
         guard let idle = idleSource, idle.topology == topology else { return then(false) }
         guard idle.hasPartitions else { return then(true) }
-        // The mirror can now read `__consumer_offsets`, but may have lacked that permission when it last stored the
-        // consumer group offsets. The stored group offsets are then not exact. In that case, report a change, so that
-        // the mirror replaces them with the exact offsets from `__consumer_offsets`.
+        // The mirror is now reading the group offsets from the source's `__consumer_offsets`. If it lacked that
+        // permission earlier, it has stored offsets from the group coordinators instead, which can be out of date. In
+        // that case, report the source as changed, so that the mirror stores the group offsets again.
         guard !reader.isReading else {
             return then(currentPlanner()?.mirror.hasExactOffsets == true)
         }

@@ -20,8 +20,10 @@ internal import Telemetry
 /// failed over with their former source.
 final class MirrorCoordinator {
     private static let idleInterval = Duration.milliseconds(500)
-    /// The interval at which the coordinator checks the progress of a running failover or failback. The coordinator
-    /// also waits this long before it checks again whether its latest change has reached this broker's metadata.
+    /// The polling interval of the coordinator while it waits for one of these events:
+    ///
+    /// - A running failover or failback makes progress.
+    /// - A metadata change that the coordinator has submitted to the controller reaches this broker.
     private static let busyInterval = Duration.milliseconds(30)
     /// The time for which the coordinator's work may keep failing before the cause is reported. Single failures are
     /// normal.
@@ -37,20 +39,21 @@ final class MirrorCoordinator {
     /// The state of the periodic copying of the source cluster's topic list, configs and ACLs.
     var following = Following()
     var history = CutHistory()
-    /// The time until which the coordinator pipelines its requests for the source cluster's high watermarks (see
-    /// `PipelinedReadings`). Pipelining shortens the interval between the requests. The coordinator starts pipelining
-    /// when it cannot decide whether a failover would keep a transaction.
+    /// Until this time, the coordinator pipelines its requests for the source cluster's high watermarks, to get more
+    /// frequent samples (see `PipelinedReadings`). The coordinator sets this time when its samples do not show whether
+    /// a transaction ended before or after the offsets at which a failover would truncate the logs.
     var overlapEndTime = Instant.zero
     var roundTrips = PipelinedReadings.RoundTrips()
-    /// The IDs of the topics that the source cluster had before the coordinator last searched for failover offsets (the
-    /// offsets at which a failover would end the logs). A source topic that is not in this set is newer than the latest
-    /// failover offsets.
+    /// The IDs of the source cluster's topics. The coordinator updates this set just before each computation of the
+    /// offsets at which a failover would end the logs. A source topic that is missing from the set was created after
+    /// the last update.
     var knownTopicIDs: Set<TopicID> = []
     /// The topics that have failed over to this cluster, but that are still writable in the former source cluster or
     /// have received records there since the failover. The value comes from the latest check of that cluster.
     var formerSource = MirrorPlanner.FormerSourceTopics()
-    /// The state that the source cluster had when the mirror last computed its failover offsets (the offsets at which a
-    /// failover would end the logs). The value is nil if the source cluster may have changed since then.
+    /// The source cluster's state at the time when the mirror last computed the offsets at which a failover would end
+    /// the logs. While the source stays in this state, the mirror reuses these offsets. The value is nil if the source
+    /// may have changed.
     var idleSource: IdleSource?
     var switchProgress = SwitchProgress()
     /// The time at which the coordinator next updates the mirrored topics' log start offsets, or nil if no update is
@@ -59,9 +62,10 @@ final class MirrorCoordinator {
     /// Normally the coordinator updates the log start offsets whenever it computes the offsets at which a failover
     /// would truncate the logs. Scheduled updates are needed only while that computation fails.
     var logStartTime: Instant?
-    /// The latest time up to which a failover is known to keep a complete copy of the source topics. The cluster
-    /// metadata may have an earlier time, because the coordinator does not always update the metadata while the
-    /// failover offsets stay the same.
+    /// A failover is known to keep the records that the source cluster committed up to this time.
+    ///
+    /// While the source is idle, the coordinator advances this time without always writing it to the cluster metadata.
+    /// The time in the metadata can therefore be earlier.
     var confirmedCutTime = Timestamp.none
     /// The reason why the planned failover (`--switch`) cannot finish yet, or nil. The coordinator updates this value
     /// each time it stores the offsets at which a failover would end the mirrored logs.
@@ -265,9 +269,11 @@ final class MirrorCoordinator {
             || planner.mirror.topics.contains { $0.state.phase == .switching }
     }
 
-    /// Passes the source cluster's partitions and leaders to `then`. The method uses the cached metadata if possible.
-    /// It sends a Metadata request to one source broker if the cache is outdated, or if a comparison of the configs is
-    /// due.
+    /// Passes the source cluster's partitions and leaders to `then`. They normally come from cached metadata. The
+    /// method sends a Metadata request to a source broker in two cases:
+    ///
+    /// - The cached metadata is outdated.
+    /// - It is time for the mirror's periodic check of the source cluster's configs and ACLs.
     private func readTopology(
         _ planner: MirrorPlanner, then: @escaping SourceCluster.Completion<ClusterTopology>
     ) {
@@ -288,8 +294,8 @@ final class MirrorCoordinator {
         }
     }
 
-    /// Reads the source cluster's metadata, and copies its new topics, configs and ACLs. Then searches for newer
-    /// offsets at which a failover could end the mirrored logs without splitting a transaction.
+    /// Reads the source cluster's metadata, and copies its new topics, configs and ACLs. Then tries to advance the
+    /// failover offsets. A failover truncates the mirrored logs to these offsets, so that no transaction is split.
     private func readSource(_ planner: MirrorPlanner, roundStart start: Instant) {
         let mirror = planner.mirror
         let needsSource = mirror.topics.contains {
@@ -310,8 +316,8 @@ final class MirrorCoordinator {
             guard let topology = result.value else { return finishRound(from: start, result.error) }
             guard !isClosed else { return }
             // Make the source cluster's topics writable again after a planned failover was cancelled. If the request
-            // fails, wait before retrying it. Without that wait, endless retries could keep the mirror from updating
-            // the offsets at which a failover would end the logs.
+            // fails, skip this step until `retryTime`. A request that keeps failing would otherwise block the steps
+            // below, which keep the mirror ready for a failover.
             if mustUnfence, loop.now >= unfencing.retryTime {
                 return unfence(planner) { [self] error in
                     unfencing = (

@@ -55,12 +55,12 @@ final class OffsetsReader {
     private let loop: any EventLoop
     private let entropy: any RandomSource
     private var targets: [TopicPartition: Target] = [:]
-    /// The time to which this reader must catch up: the reader must read all offset commits that `__consumer_offsets`
-    /// had at that time. Until then, the mirror does not choose new end offsets for a failover. The value is nil if no
-    /// partition lags.
+    /// This reader must read all offset commits that were written to `__consumer_offsets` before this time. The mirror
+    /// chooses no new failover offsets until the reader has done so. The value is nil if the reader has caught up in
+    /// all partitions.
     ///
-    /// The value stays fixed while the reader catches up, because a reader with a constant lag would never reach a
-    /// moving target.
+    /// The time does not advance while the reader is behind. Otherwise a reader with a constant lag would never catch
+    /// up.
     private var requiredTime: Timestamp?
     /// The time since which each partition's fetches have failed.
     private var failingSince: [TopicPartition: Instant] = [:]
@@ -107,14 +107,12 @@ final class OffsetsReader {
         fetcher.assign(targets.sorted { $0.key < $1.key }.map(\.value))
     }
 
-    /// Returns a partition of `__consumer_offsets` that this reader has not caught up with, or nil if there is no such
-    /// partition.
+    /// Returns a partition of `__consumer_offsets` in which this reader lags behind, or nil if the reader has caught up
+    /// in all partitions. A partition is ignored once it has been unreadable for `CutSelection.unreadableGracePeriod`.
     ///
-    /// The mirror waits for a nil result before it selects the offsets for a failover. The selection includes a
-    /// non-transactional offset commit only if the reader has already read that commit. With a reader that lags, a
-    /// failover could therefore move the consumer groups back to very old offsets.
-    ///
-    /// The method ignores a partition that has been unreadable for `CutSelection.unreadableGracePeriod`.
+    /// The mirror waits for a nil result before it chooses the group offsets that a failover would commit. A lagging
+    /// reader has not seen the latest non-transactional offset commits. Without the wait, a failover could move the
+    /// consumer groups back to very old offsets.
     func findLaggingPartition() -> TopicPartition? {
         var failing: [TopicPartition: Instant] = [:]
         for (partition, target) in targets where target.problem != nil {

@@ -36,8 +36,9 @@ final class ReplicaCopy: CopyTarget {
     /// The offset up to which the local log matches the source cluster's log, or nil while that offset is unknown. The
     /// value is set only in the phase `logAlignment`, in which the mirror compares the two logs.
     private var sharedEnd: Offset?
-    /// The log end offset before the latest append. The mirror does not fetch from the source cluster again until the
-    /// local high watermark has reached this offset. This wait keeps the followers in this cluster from falling behind.
+    /// The offset at which the latest append began. The mirror waits for the local high watermark to reach this offset
+    /// before it fetches from the source cluster again. This wait keeps the leader from getting far ahead of the
+    /// followers in this cluster.
     private var previousEnd = Offset.zero
     /// True after an append to the local log or a read from it has failed. This object must then be replaced, because
     /// its fetch offset may no longer match the log end offset.
@@ -49,10 +50,10 @@ final class ReplicaCopy: CopyTarget {
     private var checkProblem: String?
 
     /// Starts to copy a source partition, beginning at the end of the local log. If the topic is in the phase
-    /// `logAlignment`, this object compares the local log with the source cluster's log instead of copying.
+    /// `logAlignment`, this object copies nothing, and only compares the local log with the source cluster's log.
     ///
-    /// - Parameter caughtUpTime: The initial time from which the partition's lag is measured. The mirror must already
-    ///   have copied every record that the source partition had at that time.
+    /// - Parameter caughtUpTime: A time up to which the mirror has already copied all records of the source partition.
+    ///   The partition's lag is initially measured from this time.
     init(_ partition: Partition, _ mirror: PartitionMirrorState, caughtUpTime: Timestamp)
         throws(LogError)
     {
@@ -74,9 +75,9 @@ final class ReplicaCopy: CopyTarget {
             }
             end.maxProducerID = partition.highestAssignedProducerID
         }
-        // Compaction in the source cluster may have removed a tombstone before the mirror copied it. The mirror
-        // therefore checks each offset gap for missed tombstones. All gaps below `mirror.cut.endOffset` have passed
-        // this check. If the log has a gap after that offset, resume the check.
+        // Resume the check for missed tombstones if the log has an unchecked offset gap. A gap can mean that the source
+        // cluster compacted a tombstone away before the mirror copied it. The gaps below the partition's failover
+        // offset (`mirror.cut.endOffset`) have already been checked, so only later gaps count.
         end.hasUncheckedGaps =
             !isAligning && partition.settings.cleaning != nil
             && partition.log.copiedGapEnd.rawValue > mirror.cut.endOffset
@@ -106,8 +107,9 @@ final class ReplicaCopy: CopyTarget {
         return end
     }
 
-    /// True while this broker leads the partition in the leader epoch for which this object was created. The topic must
-    /// also still be in the same kind of phase: either comparing the logs (`logAlignment`) or copying records.
+    /// True if this object is still valid. This broker must still lead the partition in `leaderEpoch`. The topic's
+    /// mirror phase must also still match this object's job, which is either to compare the local log with the source's
+    /// log (`logAlignment`) or to copy records.
     var isCurrent: Bool {
         guard !isAbandoned, partition.leader?.leaderEpoch == leaderEpoch,
             let phase = partition.mirror?.topic.phase
@@ -140,12 +142,12 @@ final class ReplicaCopy: CopyTarget {
     }
 
     func append(_ append: PartitionCopy.Append) {
-        // The next fetch normally checks for missed tombstones (`TombstoneCheck`) instead of copying records. Postpone
-        // that check while the fetched batches have offset gaps from compaction, because each new gap can force the
-        // check to start over.
+        // The mirror alternates between two kinds of fetch. One kind copies new records. The other kind rereads source
+        // records to check that the mirror has copied every tombstone (`TombstoneCheck`). If this fetch has found
+        // offset gaps from compaction, keep copying instead, because each new gap can force the check to start over.
         isCheckNext = !append.hasGaps
-        // The check for missed tombstones cannot compare records below the local log start offset, so advance the check
-        // to that offset. Then end the check if no records remain to compare.
+        // Make the check for missed tombstones skip the offsets below the local log start offset, because the local log
+        // has no records to compare there. End the check if it has no offsets left.
         copy.check?.skip(to: partition.log.logStartOffset)
         copy.concludeCheck()
         guard !isAligning else {
@@ -169,11 +171,11 @@ final class ReplicaCopy: CopyTarget {
         }
     }
 
-    /// True if the failback must copy the whole log, because this cluster has deleted old records that the source
-    /// cluster still has.
+    /// True if the mirror must copy the whole log again during a failback (mirroring back to the original cluster).
+    /// That is necessary if this cluster has deleted old records that the source cluster still has.
     ///
-    /// The value is false if the oldest batch in the local log is older than the retention time. The deleted records
-    /// are then assumed to have expired, so they need not be copied.
+    /// Records that have expired need not be copied again. The deleted records count as expired if even the oldest
+    /// remaining local batch is older than the retention time.
     private var lacksSharedRecords: Bool {
         let log = partition.log
         guard copy.sourceStart < min(log.earliestOffset, start) else { return false }
@@ -226,9 +228,11 @@ final class ReplicaCopy: CopyTarget {
 
     func check(_ response: PartitionCopy.Response) {
         isCheckNext = false
-        // `copy.check` detects missed tombstones by comparing the local log with the source's batches in `response`.
-        // Skip the comparison if the next offset to compare is below the local log start offset. The next call of
-        // `append` makes the comparison continue at the log start offset.
+        // The source cluster's compaction can remove a tombstone before the mirror has copied it. To detect this,
+        // `copy.check` compares the local log with the source's batches in `response`.
+        //
+        // Skip the comparison if its position is below the local log start offset. The next call of `append` moves the
+        // position up to the log start offset.
         guard isCurrent, copy.check?.position ?? .none >= partition.log.logStartOffset else {
             return
         }
@@ -326,9 +330,9 @@ final class ReplicaCopy: CopyTarget {
         // Fail if the local log has records that the source cluster lacks, unless the operator has agreed to remove
         // them. The `--start` command has already looked for such records, but it can miss them in two cases:
         //
-        // - The local topic was still writable when the command compared the log end offsets.
-        // - A planned failover had moved the topic from this cluster to the other cluster. The command then assumes
-        //   that the local log has received only transaction markers since that failover.
+        // - The local topic was still writable, and a producer wrote to it after the command's check.
+        // - The topic had moved to the other cluster in a planned failover. The command assumes, without checking, that
+        //   everything appended to the local log after such a failover is a transaction marker.
         let ownStart = max(Offset(mirror.cut.ownRecordsOffset), partition.log.logStartOffset)
         guard mirror.topic.isConfirmed || partition.hasOnlyMarkers(from: ownStart) else {
             report.problem =

@@ -62,8 +62,8 @@ public struct Explanation: Sendable {
             return "\(subject) shows no problem, but some evidence is missing."
         }
         let first = findings.first { $0.severity > .note && Self.state(of: $0) == state }
-        // The finding `first` may report a lack of progress that is only a symptom of an error in the cluster. In that
-        // case, name the error as the cause: use the first finding whose severity is `error`.
+        // Normally, name `first` as the cause. If `first` reports only a symptom of an error in the cluster, name that
+        // error instead.
         let cause =
             first?.isAttributedToCluster == true ? findings.first { $0.severity == .error } : first
         return "\(subject) is \(state.rawValue)." + (cause.map { " " + $0.problem } ?? "")

@@ -2,8 +2,9 @@ internal import ClientRuntime
 internal import Health
 internal import Model
 
-/// The checks of `martlet explain` that depend on how offsets advanced during the observation. Each check is a pure
-/// function of the collected evidence. The health model supplies all other findings.
+/// The checks of `martlet explain` that analyze how offsets advance. The command samples the offsets twice, and each
+/// check is a pure function of the collected data (`ExplanationEvidence`). The command's other findings come from
+/// `HealthReport`.
 enum ExplanationChecks {
     /// The maximum number of members, replicas or transactions that are reported individually.
     static let listedItemsMax = 5

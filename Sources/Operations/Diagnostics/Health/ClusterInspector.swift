@@ -11,8 +11,8 @@ internal import WireMessages
 /// The inspector skips the brokers and the quorum if `ClusterProbe` has found them unavailable, so that the inspector
 /// does not wait for further timeouts during an outage.
 package struct ClusterInspector: Sendable {
-    /// The time limit for collecting the whole cluster state, unless the user has chosen a timeout. The limit is below
-    /// the 30 s for which the web console's pages wait.
+    /// The default time limit for collecting the whole cluster state. A page of the web console waits 30 s for the
+    /// result, so this limit is shorter than that.
     package static let defaultTimeout = Duration.seconds(25)
     private static let responseTimeout = Duration.seconds(5)
     /// The timeout for a fenced broker, which is expected not to respond.
@@ -212,9 +212,9 @@ package struct ClusterInspector: Sendable {
         func all(_ response: NodeResponse) -> [BrokerID: NodeResponse] {
             Dictionary(ids.map { ($0, response) }) { $1 }
         }
-        // Choose a broker that forwards the request to the controllers. Only Martlet brokers can do this, and they are
-        // the servers that have returned a health report. Use the address at which the broker responded, because its
-        // advertised address may be wrong.
+        // Choose a Martlet broker to forward the request to the controllers, because Apache Kafka brokers cannot
+        // forward it. A server that has returned a health report is a Martlet broker. Connect to the address at which
+        // the broker has already responded, because its advertised address may be wrong.
         let relays = snapshot.views.compactMap { view in
             view.cluster.healthReport.map { (id: $0.brokerID, address: view.address) }
         }.filter { snapshot.healthReport(of: $0.id) != nil }
@@ -259,8 +259,9 @@ package struct ClusterInspector: Sendable {
         }
     }
 
-    /// Adds the target replicas of ongoing reassignments to the snapshot. This method sends a request only if some
-    /// replica is out of sync. If the request fails, the health checks report the target replicas as lagging.
+    /// Records in the snapshot which replicas are being added by a reassignment, so that the health checks do not
+    /// report these new replicas as lagging. This method sends a request only if some replica is out of sync. If the
+    /// request fails, the snapshot stays unchanged.
     func addReassignments(to snapshot: inout ClusterSnapshot) async {
         // Skip ListPartitionReassignments if DescribeQuorum has failed. Brokers forward both requests to the
         // controller, so this request would fail too.

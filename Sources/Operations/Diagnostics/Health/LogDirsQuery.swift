@@ -27,10 +27,11 @@ struct LogDirsQuery: Sendable {
         Self(tag: 0x4d4c + 23, subjects: ids.map(\.description))
     }
 
-    /// Returns the broker's response, or nil if the broker does not support the query.
+    /// Sends the query, and returns the broker's response. Returns nil if the broker does not support the query.
     ///
-    /// - Parameter isComplete: Returns false if the response lacks values that the broker is still loading. The query
-    ///   is then repeated for about two seconds.
+    /// - Parameter isComplete: A closure that tells whether a response has all values. A response can lack values that
+    ///   the broker is still loading. As long as the closure returns false, this method repeats the query, for up to
+    ///   about two seconds.
     func send(
         to destination: RequestDestination, using admin: Admin,
         until isComplete: (JSONValue) -> Bool

@@ -40,9 +40,11 @@ public struct SchemaStore: Sendable {
         let content: SchemaContent
     }
 
-    /// The highest value to which a single record can raise the counter from which new schema IDs are assigned. Each
-    /// schema context has such a counter. A forged record or an import can contain a very high ID, and this limit then
-    /// still leaves 134 million IDs for new schemas (docs/design/schema-registry.md).
+    /// The highest schema ID to which an ID counter may jump.
+    ///
+    /// Each schema context assigns new IDs from a counter. The counter jumps forward when a record contains a higher
+    /// ID. A forged or imported record with a very high ID could thus use up all IDs. This limit leaves 134 million IDs
+    /// for new schemas (docs/design/schema-registry.md).
     static let counterJumpMax = Int32.max - (1 << 27)
 
     /// The number of applied records, excluding writer claims. Equal revisions imply that the schemas are unchanged.

@@ -11,20 +11,22 @@ public struct FencedBatch: Hashable, Sendable {
 /// The state machine that allows only one schema registry instance to append to the schemas topic
 /// (docs/design/schema-registry.md).
 ///
-/// All instances write as the same idempotent producer. An instance becomes the writer by appending a *claim*, which is
-/// a record with the next producer epoch. From then on, the broker rejects the batches of all earlier epochs (KIP-360).
+/// All instances write as the same idempotent producer. To become the writer, an instance appends a record with the
+/// next producer epoch. This record is called a *claim*. From then on, the broker rejects the batches of all earlier
+/// epochs (KIP-360).
 ///
-/// The instance then reads the topic. If its own claim is the last claim, the instance has read all records of the
-/// other instances. No other instance can append without a new claim. Safety therefore does not depend on the election
-/// of the writer. The election only keeps the instances from fencing each other repeatedly.
+/// The instance then reads the topic. If its own claim is the last claim there, the instance has seen all records of
+/// the other instances, and they cannot append more without a new claim. This protocol is safe even if several
+/// instances believe that they were elected as the writer. The election only keeps them from fencing each other
+/// repeatedly.
 ///
-/// Each claim contains a *token*, which is a number that encodes the producer ID and the epoch. When a producer ID runs
-/// out of epochs, the writers move to the next producer ID. Before that move, a claim with the highest epoch fences the
-/// old producer ID. No other records are written with the highest epoch.
+/// When a producer ID runs out of epochs, the instances move to the next producer ID. The highest epoch is reserved for
+/// a final claim, which fences the old producer ID. Each claim contains a *token*, a number that encodes both the
+/// producer ID and the epoch.
 ///
-/// An instance normally takes the token that follows the last claim in the topic. That token can be wrong, because a
-/// claim may be forged or lost to compaction. The instance then tries higher tokens until the broker accepts a claim.
-/// This search takes a few claims for each producer ID that has been used.
+/// For a new claim, an instance adds 1 to the token of the last claim in the topic. The broker can reject this token,
+/// for example if the last claim was forged or if compaction has removed a later claim. The instance then tries higher
+/// tokens until the broker accepts a claim. It needs a few attempts for each producer ID that has already been used.
 public struct WriterFence: Sendable {
     /// The first producer ID that writers use. Controllers allocate IDs from 0 upwards and never reach this ID.
     private static let firstProducerID: Int64 = 0x7352 << 48

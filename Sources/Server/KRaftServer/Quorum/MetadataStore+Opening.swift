@@ -58,12 +58,12 @@ extension MetadataStore {
         }
     }
 
-    /// Creates or removes the marker files that restrict this controller's participation in elections. The restrictions
-    /// apply if the controller may have lost metadata records or its stored vote (docs/design/quorum.md and decision
-    /// 0146). Call this method before the Raft state machine is created.
+    /// Creates or removes the marker files that keep this controller from voting after a possible data loss
+    /// (docs/design/quorum.md and decision 0146). Call this method before the Raft state machine is created.
     ///
-    /// An empty metadata log means that the node either is new or has lost its metadata. If the node has partition
-    /// logs, it has lost its metadata, unless these logs were restored from a backup.
+    /// - `dataLossMarker` means that the controller has lost metadata records. One sign of such a loss is an empty
+    ///   metadata log on a node that has partition logs. Partition logs that were restored from a backup do not count.
+    /// - `newVoterMarker` means that the controller may be new, or may have lost its disk or its stored vote.
     ///
     /// - Parameter partitionDirectories: The log directories that hold the node's partitions.
     /// - Returns: True if the metadata log is shorter than it was in an earlier run of the node.
@@ -114,9 +114,9 @@ extension MetadataStore {
     /// Returns true if the metadata log has been rolled back, for example because its directory was restored from an
     /// old disk snapshot.
     ///
-    /// A controller stores an offset of the metadata log in the high watermark checkpoint of each log directory. If the
-    /// metadata log ends below the highest stored offset, the log has been rolled back. If there was no rollback, this
-    /// method saves the highest stored offset in `checkpointedEnd`.
+    /// In the high watermark checkpoint of each log directory, a controller records an offset that its metadata log has
+    /// reached. If the metadata log now ends below the highest of these offsets, the log has been rolled back.
+    /// Otherwise, this method saves that highest offset in `checkpointedEnd`.
     private func detectRollback(_ partitionDirectories: [String])
         throws(MetadataStoreError) -> Bool
     {

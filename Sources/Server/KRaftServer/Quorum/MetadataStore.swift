@@ -42,8 +42,9 @@ package final class MetadataStore {
     let openedAt: Timestamp
     package let dataLossMarker: DataLossMarker
     let newVoterMarker: NewVoterMarker
-    /// The highest offset that the high watermark checkpoint files stored for the metadata log at startup. The value is
-    /// zero instead if the metadata log was rolled back, that is, if the log ended below the stored offset.
+    /// The offset that the metadata log had reached before this startup, according to the high watermark checkpoint
+    /// files. If the files differ, the highest offset counts. The value is zero if the metadata log ended below that
+    /// offset at startup, which means that the log was rolled back.
     var checkpointedEnd = Offset.zero
     /// The disk space reserved for the metadata log.
     package var reserve: DiskReserve?

@@ -8,8 +8,9 @@ extension RaftDriver {
     /// The maximum number of callers that may wait for the voters to confirm this node's leadership. Further callers
     /// immediately receive false.
     private static let confirmationWaitersMax = 10_000
-    /// The age at which `confirmLeadership` renews the voters' last confirmation that this node is the leader. The
-    /// renewal starts while the old confirmation is still usable, so that callers do not have to wait for the voters.
+    /// `confirmLeadership` asks the voters to confirm this node's leadership again once their last confirmation is
+    /// older than this duration. The old confirmation is still usable at that age, so callers do not have to wait for
+    /// the voters' responses.
     static let confirmationRenewalAge = Duration.milliseconds(150)
 
     struct ConfirmationWaiter {

@@ -11,16 +11,18 @@ package import ServerCore
 internal import Telemetry
 internal import Wire
 
-/// The driver of the `Raft` state machine, which executes its disk, network and timer effects. Together they correspond
-/// to Kafka's `KafkaRaftClient`. Confined to the quorum loop, on which no work may grow with the number of partitions
-/// (decision 0510). The driver therefore handles only encoded batches, which `RaftClient` encodes and decodes.
+/// The driver that performs the disk, network and timer operations (*effects*) that the `Raft` state machine requests.
+/// The driver and the state machine together correspond to Kafka's `KafkaRaftClient`.
+///
+/// The driver is confined to the quorum's event loop. Work on that loop must not grow with the number of partitions
+/// (decision 0510), so the driver leaves the encoding and decoding of record batches to `RaftClient`.
 ///
 /// The state machine requires that its effects complete in order, and that it receives no event while an effect is
-/// pending. The driver therefore queues both the effects and the events. While `quorum-state` is being written, up to
-/// `eventsMax` events wait, and further requests are rejected.
+/// pending. The driver therefore queues both the effects and the events. While the `quorum-state` file is being
+/// written, up to `eventsMax` events wait, and further requests are rejected.
 ///
-/// Appends are written immediately and synced in groups. One sync runs at a time and starts at the end of a loop
-/// iteration. Everything written during a sync shares the next sync.
+/// The driver writes appended batches immediately, but runs only one sync at a time. A sync starts at the end of a loop
+/// iteration. All batches that are written during a sync are covered by the next sync.
 package final class RaftDriver {
     /// The maximum number of events that can be queued. Further requests fail with BROKER_NOT_AVAILABLE.
     static let eventsMax = 10_000

@@ -2,20 +2,20 @@ package import Controller
 package import Model
 private import Synchronization
 
-/// A table of broker sessions, from which the Raft event loop serves broker heartbeats while the controller is busy
+/// A table of broker sessions that lets the Raft event loop answer broker heartbeats while the controller is busy
 /// (decision 0510). Thread-safe.
 ///
-/// The controller still handles every heartbeat later, in the order of arrival. A broker's session *opens* when the
-/// controller first responds that the broker is unfenced. The session closes when the controller decides to fence or
-/// replace the broker.
+/// A broker's session *opens* when the controller first responds that the broker is unfenced. The session closes when
+/// the controller decides to fence or replace the broker. A heartbeat that is answered from the table also stays in the
+/// controller's queue, and the controller handles it later, in the order of arrival.
 ///
-/// Each response from the table renews the broker's lease. The lease is the period in which the broker may assume that
-/// it still leads its partitions, so it must expire before the broker is fenced. Two rules ensure this:
+/// Each answer renews the broker's lease, which is the period in which the broker may assume that it still leads its
+/// partitions. The lease must expire before the broker is fenced. Two rules ensure this:
 ///
-/// - The controller cannot close a session while a heartbeat of that broker is queued. The controller's session
-///   timeouts therefore take into account every heartbeat that was answered from the table.
-/// - While a queued heartbeat requests a state change, the table serves no further heartbeats of that broker. The
-///   requested change may fence the broker.
+/// - The controller cannot close a session while its queue holds a heartbeat of that broker. The controller therefore
+///   knows about every lease renewal before it fences the broker.
+/// - A heartbeat can request a state change that fences the broker. While such a heartbeat is in the queue, no
+///   heartbeat of that broker is answered from the table.
 package final class BrokerSessionTable: Sendable {
     /// The latest heartbeat response that the controller has sent to an unfenced broker. If the controller is too busy
     /// to answer a later heartbeat of that broker, the event loop that runs Raft may send this response again.
@@ -36,9 +36,9 @@ package final class BrokerSessionTable: Sendable {
         /// heartbeat must wait for the controller to handle it.
         fileprivate let requestsChange: Bool
 
-        /// The earliest time at which a leadership confirmation is recent enough for this heartbeat. The voters must
-        /// have confirmed at this time or later that this controller still leads the quorum. Otherwise, the heartbeat
-        /// response must not renew the broker's lease (decision 0010).
+        /// The start of the period in which the voters must have confirmed that this controller still leads the quorum.
+        /// Without a confirmation in that period, the response to this heartbeat must not renew the broker's lease
+        /// (decision 0010).
         package var confirmationMin: Instant { arrival - ControllerSettings.confirmationAgeMax }
     }
 
@@ -50,22 +50,22 @@ package final class BrokerSessionTable: Sendable {
     }
 
     private struct Session: Equatable {
-        /// The controller's latest heartbeat response to this broker. While the controller is busy, the Raft event loop
-        /// may answer the broker's heartbeats by repeating this response.
+        /// The controller's latest heartbeat response to this broker. While the controller is busy, the event loop that
+        /// runs Raft can answer the broker's heartbeats by repeating this response.
         ///
-        /// The value is first set when the controller responds that the broker is unfenced. The value is reset to nil
-        /// when the controller decides to fence or replace the broker.
+        /// The value is nil until the controller has told the broker that it is unfenced. It becomes nil again when the
+        /// controller decides to fence the broker or to replace the broker's registration.
         var grant: Grant?
         var queuedCount = 0
         /// The number of this broker's queued heartbeats that request a state change, such as fencing or a shutdown.
         var changeCount = 0
     }
 
-    /// The brokers' sessions. A broker has an entry in two cases:
+    /// The brokers' sessions. A broker has an entry while at least one of these conditions holds:
     ///
-    /// - One of the broker's heartbeats is waiting for the controller.
-    /// - The event loop that runs Raft is allowed to respond to the broker's heartbeats, by repeating the controller's
-    ///   last response.
+    /// - A heartbeat of the broker is queued for the controller.
+    /// - The controller has stored a response (`grant`) for the broker. The event loop that runs Raft answers the
+    ///   broker's heartbeats with that response, without waiting for the controller.
     private let sessions = Mutex<[Key: Session]>([:])
 
     /// Records that a heartbeat has arrived and is queued for the controller. The caller must then pass the result to
@@ -107,10 +107,11 @@ package final class BrokerSessionTable: Sendable {
         update(Key(request)) { $0.grant = grant }
     }
 
-    /// Removes the sessions of the brokers that match `isEnding`. The event loop that runs Raft then stops responding
-    /// to these brokers' heartbeats on the controller's behalf.
+    /// Removes the sessions of the brokers that match `isEnding`. While a broker has a session, the Raft event loop can
+    /// answer the broker's heartbeats if the controller is busy. After the removal, only the controller answers them.
     ///
-    /// Returns false and removes no session if a heartbeat of any of these brokers is still waiting for the controller.
+    /// Returns false and removes no session if the controller's queue still holds a heartbeat from any of these
+    /// brokers.
     func close(where isEnding: (BrokerID, BrokerEpoch) -> Bool) -> Bool {
         sessions.withLock { sessions in
             let ending = sessions.filter { isEnding($0.key.broker, $0.key.epoch) }

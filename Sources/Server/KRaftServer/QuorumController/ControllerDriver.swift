@@ -173,8 +173,9 @@ extension ControllerDriver {
 
     /// Validates the records, appends them to the metadata log and applies them to the controller's uncommitted state.
     ///
-    /// - Throws: NOT_CONTROLLER if the append failed. The same error is thrown if the records would fence or replace a
-    ///   broker while a heartbeat from that broker is queued but not yet processed. The caller may retry.
+    /// The method refuses to fence or replace a broker whose heartbeat is still waiting in the controller's queue.
+    ///
+    /// - Throws: NOT_CONTROLLER after such a refusal, or if the append fails. The caller may retry.
     private func append(_ list: [MetadataRecord], at firstOffset: Offset? = nil)
         throws(ControllerError)
     {
@@ -221,10 +222,10 @@ extension ControllerDriver {
     ///
     /// - Parameters:
     ///   - commitTimeout: How long to wait for the commit.
-    ///   - firstOffset: The offset that the first record must get. Pass `nextOffset` if the contents of the records
-    ///     depend on that offset.
-    ///   - onTimeout: Builds the response after a timeout from the operation's response and the error. If nil, a
-    ///     timeout fails the whole request.
+    ///   - firstOffset: The offset in the metadata log at which the operation's records must start. Pass the driver's
+    ///     `nextOffset` if the records' contents depend on their offsets.
+    ///   - onTimeout: A function that is called if the commit times out. It receives the operation's response and the
+    ///     timeout error, and returns the response to send. If nil, a timeout fails the whole request.
     package func execute<Value>(
         commitTimeout: Duration = commitTimeout, firstOffset: Offset? = nil,
         onTimeout: ((Value, ControllerError) -> Value)? = nil,
@@ -344,8 +345,9 @@ extension ControllerDriver {
         let (request, pendingBefore) = (heartbeat.request, controller.lastPendingOffset)
         let reply: BrokerHeartbeatReply
         do throws(ControllerError) {
-            // Record the heartbeat even if the controller is overloaded. The event loop that runs Raft may already have
-            // responded to this heartbeat, and that response has renewed the broker's lease.
+            // Record the heartbeat even if the controller is overloaded. The Raft event loop may already have responded
+            // to this heartbeat on the controller's behalf. Such a response extends the broker's leadership lease, so
+            // the controller must extend the broker's session too.
             reply = try perform { controller, _ throws(ControllerError) in
                 try controller.heartbeat(request, now: loop.clock)
             }

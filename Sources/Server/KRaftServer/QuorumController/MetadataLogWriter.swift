@@ -11,8 +11,9 @@ package protocol MetadataLogWriter: AnyObject {
     /// The voters and `kraft.version`, which metadata records do not contain.
     var quorumMembership: QuorumMembership { get }
 
-    /// Calls `completion` with true once a majority of the voters has confirmed that this node led `term` at `time` or
-    /// later. Calls it with false if the leadership ends first.
+    /// Checks that this node is still the leader in `term`. `completion` receives true once a majority of the voters
+    /// has confirmed the leadership. Only confirmations from `time` onwards count. `completion` receives false if the
+    /// node loses the leadership first.
     func confirmLeadership(
         in term: Term, since time: Instant, _ completion: @escaping (Bool) -> Void)
 

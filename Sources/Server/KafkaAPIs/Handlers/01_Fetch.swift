@@ -193,8 +193,9 @@ enum FetchHandler {
         return throttleTime
     }
 
-    /// Records the partition errors of a consumer's fetch for the server log. If the response has no records, this
-    /// method also records the partitions that are blocked by an open transaction or by uncommitted records.
+    /// Records the partition errors of a consumer's fetch, so that the broker can log them. If the response has no
+    /// records, this method also notes each partition in which the consumer has to wait for an open transaction to end,
+    /// or for the high watermark to advance.
     private static func recordFailures(
         _ results: [FetchPartitionResult], of use: FetchContext, in context: RequestContext,
         image: @autoclosure () -> MetadataImage

@@ -16,9 +16,10 @@ internal import WireMessages
 /// The handler for DescribeConfigs (v1 to v4, KIP-133), which returns the configs of topics, brokers, broker loggers
 /// (KIP-412), groups and client metrics subscriptions.
 ///
-/// The response contains an internal config only if that config is set explicitly. Martlet also stores some of its own
-/// state as configs. The response contains such a config only if the request asks for that config by name. A controller
-/// responds from its own metadata image, so the API works while no broker is running (KIP-919).
+/// Two kinds of configs are hidden by default. Internal configs appear only if they are set explicitly. The configs in
+/// which Martlet stores its own state appear only if the request names them.
+///
+/// A controller responds from its own metadata image, so the API works while no broker is running (KIP-919).
 ///
 /// - v1: adds config sources and synonyms (KIP-226).
 /// - v3: adds config types and documentation (KIP-569).

@@ -52,8 +52,9 @@ extension Shard {
         let (node, loop, storage) = (context.node, context.loop, replicaManager.storage)
         let deadline = loop.now + Self.scanWaitMax
         func respondAfterScans() {
-            // The broker keeps records that it has removed from its logs in a separate store. If a scan of that store
-            // is pending, wait for the scan, because it may show that this broker has lost records.
+            // The health data reports lost records. The broker learns of such losses by scanning the set-aside store,
+            // which keeps records that were removed from the logs. If a scan is pending, wait for it so that the report
+            // is up to date.
             if node.configuration.isBroker, node.state == .running,
                 node.setAside.pendingScanCount > 0, loop.now < deadline
             {

@@ -19,9 +19,12 @@ internal import WireMessages
 /// - v4: returns the total and usable bytes of each directory (KIP-827).
 /// - v5: returns whether a directory is cordoned (KIP-1066).
 ///
-/// A request with a private tagged field instead receives one of three reports: the health data of this node
-/// (docs/design/health.md) or of the dedicated controllers, the status of the tiered partitions, or the remote sizes of
-/// deleted topics (docs/design/tiered-storage.md).
+/// A client can set a Martlet-specific tagged field to request one of these reports instead:
+///
+/// - The health data of this node (docs/design/health.md).
+/// - The health data of the dedicated controllers.
+/// - The status of the tiered partitions.
+/// - The size of deleted topics in remote storage (docs/design/tiered-storage.md).
 enum DescribeLogDirsHandler {
     typealias Directory = DescribeLogDirsResponse.DescribeLogDirsResult
 

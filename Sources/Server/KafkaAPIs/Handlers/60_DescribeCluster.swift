@@ -13,7 +13,8 @@ internal import WireMessages
 /// - v1: adds the endpoint type, so that a controller listener can return the controllers (KIP-919).
 /// - v2: can include fenced brokers (KIP-1073).
 ///
-/// A request with a message about cluster mirrors in a tagged field is handled by `ClusterMirrorHandler`.
+/// Martlet also uses a tagged field of DescribeCluster to carry its own cluster mirroring messages. This handler passes
+/// requests with that field to `ClusterMirrorHandler`.
 enum DescribeClusterHandler {
     private static let brokersType: Int8 = 1
     private static let controllersType: Int8 = 2

@@ -18,8 +18,8 @@ internal import WireMessages
 /// - v1: adds the offline log directories (KIP-858).
 /// - v2: adds the cordoned log directories (KIP-1066).
 ///
-/// The controller handles every heartbeat. If it is too busy to respond, the quorum loop responds from the
-/// `BrokerSessionTable` instead.
+/// Every heartbeat is queued for the controller. If the controller does not respond in time, the Raft event loop can
+/// respond first, by repeating the controller's previous response from the `BrokerSessionTable`.
 enum BrokerHeartbeatHandler {
     /// How long a heartbeat waits for the controller's response. After this time, the quorum's event loop serves the
     /// heartbeat without the controller, using the session state in the `BrokerSessionTable`.

@@ -167,10 +167,11 @@ extension RequestScope {
 
 extension ResponseMessage {
     /// True if the response contains NOT_CONTROLLER. That error means that the controller resigned, or could not write
-    /// its log, before it completed the request.
+    /// its log, before it completed the request. The controller returns the error for every valid resource in the
+    /// request.
     ///
-    /// This property examines only the first `ResponseErrors.entriesMax` errors. That is enough, because the controller
-    /// returns NOT_CONTROLLER for every resource in the request that has passed validation.
+    /// This property examines only the first `ResponseErrors.entriesMax` errors. It misses NOT_CONTROLLER if all of
+    /// these errors are validation errors.
     fileprivate var reportsNotController: Bool {
         var errors = ResponseErrors()
         collectErrors(into: &errors)

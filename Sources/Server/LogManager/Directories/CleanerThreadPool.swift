@@ -21,9 +21,9 @@ package final class CleanerThreadPool: Sendable {
         /// The threads that have been started. Compactions, scrubs and repairs run on these threads in small steps, and
         /// `stepCount` is the number of steps that are queued or running on a thread.
         var threads: [(flusher: any Flusher, stepCount: Int)] = []
-        /// The thread and the step count of each log that has queued or running steps. The key is the topic name and
-        /// the partition, and not the topic ID, because a recreated topic uses the same file paths as the deleted
-        /// topic.
+        /// For each log with queued or running work, the thread that does the work and the number of unfinished work
+        /// items. The key has the topic name instead of the topic ID, because a recreated topic uses the same file
+        /// paths as the deleted topic.
         var logs: [TopicPartition: (thread: Int, stepCount: Int)] = [:]
 
         /// Returns the index of the least busy thread among the first `threadCount` threads. Returns nil if no thread

@@ -17,9 +17,10 @@ package struct FileSystemUsage: Equatable, Sendable {
         case critical
     }
 
-    /// The upper limits of the thresholds for `critical` pressure. The threshold for free bytes or free inodes is a
-    /// tenth of the file system's total, but at most this limit. The threshold for `low` pressure is 1.5 times the
-    /// threshold for `critical` pressure.
+    /// The caps on the free bytes and free inodes at which the pressure becomes `critical`.
+    ///
+    /// The pressure is `critical` if less than a tenth of the file system is free, and the free amount is also below
+    /// the cap. The pressure is already `low` at 1.5 times the amount at which it becomes `critical`.
     static let criticalBytesMax: Int64 = 4 << 30
     static let criticalInodesMax: Int64 = 100_000
     /// The number of free inodes that a full directory needs before it accepts appends again. This number suffices for

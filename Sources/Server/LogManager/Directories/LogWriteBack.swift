@@ -21,8 +21,8 @@ package final class LogWriteBack {
         let log: PartitionLog
         var retainsJournal = false
         var isUrgent = false
-        /// The callbacks of the callers that have requested a checkpoint of the log, and that wait for this flush to
-        /// finish. The list is empty if no checkpoint was requested.
+        /// The completion handlers of the checkpoint requests that wait for this flush. A checkpoint lets log recovery
+        /// skip the validation of the flushed records after a crash. The list is empty if no checkpoint was requested.
         var checkpointWaiters: [() -> Void] = []
 
         init(_ id: WriteBackScheduler.EntryID, _ replica: any FlushableReplica) {
@@ -37,7 +37,7 @@ package final class LogWriteBack {
     /// The longest time that the preparation of flushes may occupy the event loop at once.
     private static let timeSlice = Duration.milliseconds(2)
     /// The maximum number of logs that are flushed together while file descriptors are almost exhausted. The number is
-    /// small because the checkpoint of each log may open three files before it closes any file.
+    /// small because flushing one log can keep three additional files open at the same time.
     private static let batchSizeWhenExhausted = 4
 
     private let directory: LogDirectoryHandle
@@ -50,8 +50,8 @@ package final class LogWriteBack {
     /// For each log, the flush job that is queued but has not started yet. The job will also flush the batches that are
     /// appended before it starts, so these batches need no job of their own.
     private var waitingJobs: [ObjectIdentifier: Job] = [:]
-    /// For each log, the running flush that is part of a checkpoint. A checkpoint lets log recovery skip the validation
-    /// of the log's records after a crash. At most one such flush runs for a log at a time.
+    /// The checkpoint job that is currently running for each log. A log has at most one such job at a time. The job
+    /// flushes the log, so that recovery after a crash need not validate the flushed records.
     private var runningCheckpoints: [ObjectIdentifier: Job] = [:]
     private var lastCommit = Instant.zero
 
@@ -79,9 +79,11 @@ package final class LogWriteBack {
         }
     }
 
-    /// Records that the disk has just started to make new appends durable, and starts the background flushes that are
-    /// due. The recorded time (`lastCommit`) sets the pace of the background flushes: they run faster if the disk has
-    /// not done such work recently.
+    /// Records that the log directory has just started the disk I/O that makes new appends durable. Also starts the
+    /// background flushes that are due.
+    ///
+    /// The recorded time (`lastCommit`) shows whether the directory is busy with appends. Background flushes run faster
+    /// while the directory is idle.
     package func commitsStarted() {
         lastCommit = loop.now
         advance()
@@ -248,8 +250,9 @@ package final class LogWriteBack {
                 continue
             }
             flush.job.replica.flushWriteFailed(.file(failure), in: directory)
-            // The write has failed and is retried later. Complete the waiting checkpoint requests now, because the
-            // periodic checkpoint of all logs must not wait until the disk has space again.
+            // The write has failed, so queue the flush for a retry. Do not make the callers that have requested a
+            // checkpoint of this log wait for the retry. Otherwise a full disk would block the periodic checkpoint of
+            // all logs.
             let waiters = exchange(&flush.job.checkpointWaiters, with: [])
             requeue(flush.job, for: .retry)
             for done in waiters { done() }
@@ -335,9 +338,10 @@ package final class LogWriteBack {
 
     /// Removes the jobs whose logs are flushed, or whose directory has failed.
     private func finish(_ finished: [Job]) {
-        // If the directory has failed, close its journal first. Otherwise finishing the jobs would let the journal
-        // discard batches that are not synced in their segments. The thread that has detected the failure may not have
-        // closed the journal yet.
+        // Finishing a flush job allows the journal to discard its copies of the job's batches. If the directory has
+        // failed, these batches may never have been synced to their segments. Close the journal first in that case, so
+        // that it keeps the copies. The thread that detected the failure also closes the journal, but possibly too
+        // late.
         if directory.isOffline { directory.journal?.close() }
         for job in finished {
             let key = ObjectIdentifier(job.log)

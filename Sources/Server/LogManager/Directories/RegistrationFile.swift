@@ -109,9 +109,9 @@ package struct RegistrationFile: Sendable {
         try write([epoch] + (attempt ?? []), directories)
     }
 
-    /// Removes the broker epoch from the registration file, and syncs the change to disk. The file still lists the
-    /// node's log directories. After this call, the next startup knows the previous broker epoch only if it finds a
-    /// clean shutdown marker. Blocks on disk I/O.
+    /// Removes the broker epoch from the file that stores this broker's registration, and syncs the change to disk. The
+    /// file keeps its list of the node's log directories. The next startup can then learn the previous broker epoch
+    /// only from a clean shutdown marker. Blocks on disk I/O.
     ///
     /// - Parameter directories: All directories of the node, including the failed directories.
     package func withdraw(keeping directories: [LogDirectoryHandle]) throws(FileError) {

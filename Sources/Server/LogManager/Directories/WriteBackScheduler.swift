@@ -3,12 +3,16 @@ internal import Model
 internal import Ports
 internal import Synchronization
 
-/// The scheduler of one log directory's background flushes. It holds the `WriteBackQueue` that all event loops share
-/// (decision 0509). When a log is due for a flush, the scheduler passes the log to the `LogWriteBack` of the log's
-/// event loop. After the flush, the scheduler lets the journal discard its copies of the log's batches.
+/// Schedules the background flushes of one log directory (decision 0509). All event loops share the scheduler and its
+/// `WriteBackQueue`.
 ///
-/// The scheduler holds its lock while it calls the journal. Otherwise one thread could make the journal discard data
-/// that another thread has just retained for a queued flush. The journal never calls the scheduler.
+/// When a log is due for a flush, the scheduler asks the `LogWriteBack` on the log's event loop to flush the log. Until
+/// the flush has succeeded, the directory's journal must keep its copies of the log's batches. The scheduler tells the
+/// journal which data to keep and which data to discard.
+///
+/// The scheduler holds its lock while it calls the journal. Without the lock, one thread could tell the journal to
+/// discard data just after another thread has told the journal to keep that data. The journal never calls the
+/// scheduler.
 final class WriteBackScheduler: Sendable {
     struct EntryID: Hashable, Sendable {
         /// The ID of the event loop that owns the log, as returned by `register`.
@@ -44,9 +48,9 @@ final class WriteBackScheduler: Sendable {
 
     /// Queues a flush of a log. If a flush of the log is already queued, this method adds `reason` to that flush.
     ///
-    /// The reason `journaledCommit` means that the log is about to write batches to the journal. The journal must keep
-    /// these batches until the log's segments are synced. For that reason, this method makes the journal keep all
-    /// entries that are written from now on, until the flush has succeeded.
+    /// Pass `.journaledCommit` before the log writes batches to the journal. The journal then keeps all new entries
+    /// until this flush has succeeded. The entries are needed until then, because the batches are not yet durable in
+    /// the log's segments.
     func add(_ id: EntryID, for reason: Queue.Reason, now: Instant) {
         state.withLock { state in
             let position = reason == .journaledCommit ? journal?.retainGroups() : nil
@@ -78,11 +82,11 @@ final class WriteBackScheduler: Sendable {
     /// Starts the flushes that are due.
     ///
     /// - Parameters:
-    ///   - load: The log directory's load, as measured by the calling event loop. `load.lastCommit` may be outdated,
-    ///     because the scheduler uses the latest value from any event loop.
-    ///   - firedTimer: If a timer has triggered this call, the time for which that timer was set.
-    /// - Returns: The time at which the caller must call this method again from a timer, or nil if no new timer is
-    ///   needed.
+    ///   - load: The log directory's load, as measured by the calling event loop. An outdated `load.lastCommit` is
+    ///     harmless, because the scheduler uses the newest value that any event loop has passed.
+    ///   - firedTimer: The deadline of the timer that has triggered this call, or nil if the caller is not a timer.
+    /// - Returns: The time for which the caller must set a timer that calls this method again, or nil if no new timer
+    ///   is needed.
     func advance(under load: Queue.Load, firedTimer: Instant?, now: Instant) -> Instant? {
         var load = load
         load.pressure = max(load.pressure, journal?.usedFraction ?? 0)

@@ -5,12 +5,14 @@ package import Ports
 package import ServerCore
 internal import Telemetry
 
-/// Detects log directories whose syncs do not complete, and moves load away from these directories until the syncs
-/// complete. Runs on the metadata loop.
+/// Detects log directories in which a sync is stalled, and moves load away from them until the sync completes. Runs on
+/// the metadata loop. See docs/design/storage.md.
 ///
-/// The monitor treats such a stall as temporary, so the directory stays online. A sync never counts as successful
-/// before it has returned. If the stall keeps the whole broker from working, the broker requests to be fenced. If other
-/// directories are healthy, only the replicas in the stalled directory leave their ISRs. See docs/design/storage.md.
+/// The broker requests to be fenced if all of its online log directories are stalled, or if it is also a controller and
+/// its metadata log is stalled. Otherwise only the replicas in a stalled directory leave their ISRs.
+///
+/// A stalled directory stays online, because the stall may be temporary. A sync never counts as successful before it
+/// has returned.
 package final class DiskStallMonitor {
     static let interval = Duration.seconds(1)
 

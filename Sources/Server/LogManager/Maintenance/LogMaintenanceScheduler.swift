@@ -301,8 +301,9 @@ package final class LogMaintenanceScheduler {
 
     // MARK: Shutdown
 
-    /// Closes all logs, empties the journals, writes the checkpoint files and the clean shutdown marker, and finally
-    /// removes each `KafkaGuard`, so that Apache Kafka can start on the directories (decision 0508).
+    /// Closes all logs, empties the journals, and writes the checkpoint files and the clean shutdown marker. Finally,
+    /// removes from each log directory the subdirectory that keeps Apache Kafka from starting there (`KafkaGuard`,
+    /// decision 0508).
     package func closeLogs(epoch: BrokerEpoch, _ done: @escaping @Sendable () -> Void) {
         isStopped = true
         // If the logs are still loading, leave them as after a crash, without checkpoints or a clean shutdown marker.
@@ -379,8 +380,10 @@ package final class LogMaintenanceScheduler {
 }
 
 extension Log {
-    /// Logs a warning that Apache Kafka cannot start on a log directory despite a clean shutdown. Because of
-    /// `obstacles`, the directory keeps its `KafkaGuard`, the subdirectory that blocks Kafka's startup.
+    /// Logs a warning that a clean shutdown has left the `KafkaGuard` in `directory`. The guard is a subdirectory that
+    /// prevents Apache Kafka from starting on the log directory.
+    ///
+    /// - Parameter obstacles: The reasons why the shutdown could not remove the guard.
     fileprivate func guardKept(in directory: String, _ obstacles: [HandOverObstacle]) {
         warn(
             "guardKept",

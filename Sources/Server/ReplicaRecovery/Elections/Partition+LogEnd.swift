@@ -27,19 +27,18 @@ extension Partition {
     }
 
     /// Returns the log end offset, and the end offsets of the latest `epochCount` leader epochs in ascending order. The
-    /// controller compares the replicas' results to elect a leader.
+    /// controller compares these values across the replicas to elect a leader.
     ///
-    /// The result omits an epoch in which this replica was the leader but appended no record, because such an epoch
-    /// does not make the log more complete.
+    /// The result omits each epoch in which this replica was the leader but appended no record. Such an epoch does not
+    /// make the log more complete.
     ///
-    /// A damaged log can look longer than an intact log, because no checksum covers the base offset and the leader
-    /// epoch of a batch. The result therefore ignores two parts of the log:
+    /// No checksum covers the base offset and the leader epoch of a batch, so corruption can make a log look longer
+    /// than it is. The result therefore leaves out two parts of the log:
     ///
     /// - Everything from the first batch whose leader epoch is higher than the partition's current leader epoch.
-    /// - The records at the end of the log that log recovery has marked as unreliable.
-    ///
-    /// The unreliable records count again once the replica has fetched further records after them. A leader has then
-    /// confirmed the log's end, and ignoring the records would let a shorter log win the election.
+    /// - The records that log recovery has marked as unreliable, but only while they are at the end of the log. If the
+    ///   replica has since fetched more records, a leader has confirmed the log's end. Leaving the records out in that
+    ///   case could let a shorter log win the election.
     func logSummary(epochCount: Int) -> (endOffset: Offset, epochEnds: [OffsetAndEpoch]) {
         var epochEnds: [OffsetAndEpoch] = []
         let impossibleEpoch = log.epochEntries.first { $0.epoch > assigned.leaderEpoch }

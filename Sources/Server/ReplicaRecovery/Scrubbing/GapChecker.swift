@@ -202,10 +202,10 @@ final class GapChecker {
     }
 
     private func confirm(_ partition: Partition) {
-        // Confirming the offset gaps means that no records were lost in them, and that the broker stops checking them.
-        // Do not confirm the gaps while records are known to be missing. The range of the missing records may not be
-        // stored in the log's manifest file yet, so a restart could forget that range. If the gaps stay unconfirmed,
-        // the broker checks them again after the restart, and finds the range again.
+        // `confirmGaps` declares the log's offset gaps harmless, so that the broker never checks them again. Do not
+        // call it while the log is known to have lost records. The lost range may not be saved in the manifest file
+        // yet, in which case a restart would forget it. The broker must then be able to find the loss again by checking
+        // the gaps.
         guard partition.log.health.missingRanges.isEmpty || partition.assigned.replicas.count == 1
         else {
             return

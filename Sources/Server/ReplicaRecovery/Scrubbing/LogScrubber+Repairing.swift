@@ -187,11 +187,13 @@ extension LogScrubber {
         context.node.log.info("segmentRepaired", ["partition": partition.name, "file": path])
     }
 
-    /// Starts to rebuild the whole log from the leader. Called after the repair of one segment has failed because the
-    /// other replicas' batches did not match the segment. Returns false if no rebuild starts.
+    /// Starts to rebuild the whole log from the leader. Called when a segment could not be repaired, because the
+    /// batches from the other replicas did not fit into the segment. Returns false if no rebuild starts.
     ///
-    /// A rebuild starts only in the cases in which it can help: the log's leader epoch cache may lack an epoch, the
-    /// segment is missing, or the segment is compacted.
+    /// The rebuild starts only in these cases:
+    /// - The batches have a leader epoch that the local log may have lost together with the corrupt data.
+    /// - The local segment is missing.
+    /// - The log is compacted, so its batches can differ from replica to replica.
     private func beginRebuild(
         _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
         after mismatch: SegmentRepair.Mismatch

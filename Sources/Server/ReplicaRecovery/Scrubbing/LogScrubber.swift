@@ -8,13 +8,16 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// A background verifier for the logs of one event loop. It rereads inactive segments at a limited rate, one at a time
-/// per directory, compares follower segments with the leader's, and repairs corrupt segments from an intact replica.
-/// Confined to the loop, with disk I/O on each directory's cleaner threads.
+/// A background task that finds and repairs corruption in the logs of one event loop. The scrubber runs only on that
+/// event loop, and performs its disk I/O on the log cleaner threads of each log directory.
 ///
-/// A leader with a corrupt range first transfers its leadership to an intact ISR member. A follower repairs the range
-/// from its leader. A leader that could not transfer its leadership repairs the range from the other replicas. If no
-/// replica has the records, the scrubber logs the error once, and the log stays in use.
+/// The scrubber rereads inactive segments at a limited rate, one segment at a time in each directory. On a follower, it
+/// also compares the segments with the leader's log. It handles corrupt records as follows:
+///
+/// - A follower copies the records from its leader.
+/// - A leader first transfers its leadership to an ISR member with an intact log. If the transfer fails, the leader
+///   copies the records from the other replicas.
+/// - If no replica has the records, the scrubber logs the error once, and the log stays in use.
 final class LogScrubber {
     /// The state of the scrubber's integrity check of one log segment.
     final class SegmentScrub {
@@ -64,8 +67,9 @@ final class LogScrubber {
     private static let urgentMax = 64
     private static let recheckDelay = Duration.seconds(1)
     private var isRecheckScheduled = false
-    /// The partitions for which the scrubber is waiting for a checkpoint. A read has found corruption in a segment of
-    /// each of these partitions, and the scrubber can check that segment only after the checkpoint has synced it.
+    /// The partitions whose recovery point the scrubber is currently advancing. The scrubber can check only synced
+    /// segments. If a read finds corruption in an unsynced segment, the scrubber first advances the recovery point,
+    /// which syncs that segment.
     private var checkpointing: Set<PartitionKey> = []
     /// The segment faults that the scrubber has logged and that are not resolved yet.
     let findings: ScrubFindings

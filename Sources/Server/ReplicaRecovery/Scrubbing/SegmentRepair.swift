@@ -26,8 +26,8 @@ final class SegmentRepair {
         /// The other replica's batches do not have the offsets of the corrupt batches, for example because that replica
         /// has compacted its log.
         case batches
-        /// The other replica's batches have a leader epoch that the local leader epoch cache does not expect. The local
-        /// log may have lost that epoch together with its corrupt batches.
+        /// The leader epochs of the other replica's batches do not match the local leader epoch cache. The local cache
+        /// may be incomplete, because log recovery misses an epoch that starts in a corrupt part of the log.
         case lostEpoch
     }
 
@@ -180,9 +180,9 @@ final class SegmentRepair {
                     cause =
                         "the replica may not have the original batches, for example because of compaction"
                 }
-                // An unexpected leader epoch in the fetched batches may mean that the local leader epoch cache is
-                // wrong. The cache's file has no checksum. Also, log recovery misses an epoch that starts in a corrupt
-                // part of the log.
+                // The fetched batches contradict the local leader epoch cache, but the cache itself may be wrong. Its
+                // file has no checksum, so it can be corrupt without being noticed. The cache can also lack an epoch,
+                // because log recovery cannot see an epoch that starts in a corrupt part of the log.
                 if case .unexpectedEpoch = error { repair.mismatch = .lostEpoch }
                 repair.dropSource(by: replica, cause, from: offset)
             }

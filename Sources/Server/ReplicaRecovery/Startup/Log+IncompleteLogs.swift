@@ -3,9 +3,9 @@ internal import Model
 internal import Telemetry
 
 extension Log {
-    /// Reports in the server log that a partition may lack records that had been synced, according to log recovery. If
-    /// the loss is only suspected and no record is known to be missing, the event has the level `info` instead of
-    /// `error`.
+    /// Writes a server log message after log recovery has found that a partition may have lost synced records. The
+    /// message has the level `error` if records are known to be missing or corrupt, and `info` if the loss is only
+    /// suspected.
     func incompleteLogFound(_ opened: PartitionLog, _ loss: ReplicaHealth.Loss) {
         let report = opened.recoveryReport
         let doubt = [RecoveryBranch.manifestLost, .journalNotReplayed].first(

@@ -66,17 +66,17 @@ final class StartupJournalReplay: Sendable {
             do throws(LogError) {
                 return try attempt()
             } catch {
-                // If the disk is full, release reserved disk space and try again. The broker reserves this space so
-                // that it can write the batches that it buffers in memory. The journal replay may use the space,
-                // because the replay writes the batches that the previous process had buffered.
+                // If the disk is full, release reserved disk space and try again. This space is reserved for writing
+                // buffered batches to their segment files. The journal replay does exactly that for the batches of the
+                // previous broker process, so it is allowed to use the space.
                 guard error.isNoSpace,
                     try onDisk({ () throws(FileError) in try reserve.tails.releaseDiskSpace() })
                 else { throw error }
                 return try attempt()
             }
         }
-        // Opening the logs needs free disk space. Part of the disk reserve was already released for that step, but the
-        // journal replay may have used up that space. Release more of the reserve.
+        // The broker opens the logs next, which needs free disk space. It has already released some reserved disk space
+        // for that purpose, but the journal replay may have used that space up. Release more reserved space.
         if directory.isFull, !recovery.restoredLogs.isEmpty {
             do throws(FileError) { try reserve.releaseForOpeningLogs() } catch {
                 throw .file(error)

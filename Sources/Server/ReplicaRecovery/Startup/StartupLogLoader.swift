@@ -13,13 +13,14 @@ internal import Telemetry
 /// `LogManager.loadLogs`. Each directory uses `num.recovery.threads.per.data.dir` threads. The event loops keep
 /// running, so health probes are served and the quorum can form. The steps are:
 ///
-/// 1. List all directories, and create each directory's `KafkaGuard`.
-/// 2. Replay the journals.
+/// 1. List the logs of all directories, in order to detect logs that exist in more than one directory. Also create the
+/// subdirectory that keeps Apache Kafka from starting on each directory (`KafkaGuard`).
+/// 2. Replay the write-ahead journals.
 /// 3. Open the logs.
 /// 4. Empty the journals, and call `finished`.
 ///
-/// All directories are listed first, because duplicate logs can only be detected across directories. A directory that
-/// fails during loading goes offline, unless the node cannot run without it.
+/// A directory that fails during loading goes offline. If the node cannot run without that directory, the startup fails
+/// instead.
 package final class StartupLogLoader: Sendable {
     /// The results of log loading that the broker needs before it can register.
     package struct Outcome: Sendable {
@@ -146,9 +147,9 @@ package final class StartupLogLoader: Sendable {
             return
         }
         let file = RegistrationFile(in: open.handle.path, on: node.world.fileSystem)
-        // Trust the clean shutdown marker only if the registration file has no broker epoch. A controlled shutdown
-        // removes the epoch from that file. If both the marker and an epoch exist, someone may have copied the files of
-        // a running broker over this directory.
+        // A running broker keeps its epoch in the registration file, and a controlled shutdown removes the epoch. If
+        // the file still has an epoch, someone may have copied a running broker's files over this directory. In that
+        // case, do not trust the clean shutdown marker.
         if file.read() == nil { state.withLock { _ = $0.cleanDirectories.insert(open.handle.id) } }
         do throws(FileError) {
             try file.replace(
@@ -191,11 +192,13 @@ package final class StartupLogLoader: Sendable {
         }
     }
 
-    /// Records that the log has lost its records from the offset `start` onward. The loss is reported if the replica
-    /// becomes the leader (docs/design/storage.md). The lost range ends at the highest of three offsets: the
-    /// checkpointed recovery point, the checkpointed high watermark and `synced`.
+    /// Records that the log has lost its records from the offset `start` onward. The broker reports the loss later, if
+    /// this replica becomes the leader (docs/design/storage.md).
     ///
-    /// - Parameter synced: The highest end offset that the log is known to have had before it lost records, if any.
+    /// The lost range extends to the highest offset that the log is known to have reached. That offset is the maximum
+    /// of the checkpointed recovery point, the checkpointed high watermark and `synced`.
+    ///
+    /// - Parameter synced: An end offset that the log is known to have had before the loss, or nil if unknown.
     private func recordMissingOffsets(
         of name: TopicPartition, from start: Offset, upTo synced: Offset? = nil,
         _ contents: LogDirectory.Contents
@@ -335,9 +338,9 @@ package final class StartupLogLoader: Sendable {
     ) {
         let handle = open.handle
         let (report, loss) = (opened.recoveryReport, opened.health.loss)
-        // If the log may have lost records at its end, record their offsets as missing. Skip this step if log recovery
-        // has removed committed records from the log and saved them for an operator. In that case, recovery has already
-        // reported the loss.
+        // If the log may have lost its last records, report the offsets of these records as missing. There is one
+        // exception: log recovery may itself have removed committed records from the log and saved them for an
+        // operator. Recovery has then already reported the loss, so do not report it again.
         if report.setAside.allSatisfy({ $0.impact != .committed }),
             loss != nil || opened.logEndOffset < contents.highWatermarks[name] ?? .zero
         {

@@ -23,8 +23,9 @@ extension DeletedLogRestorer {
             restore.step = .finished(.unavailable)
             return
         }
-        // Wait until the checkpoint files no longer list an earlier log of the same name. After a crash, the restored
-        // log would otherwise be opened with the checkpoint entries of that earlier log.
+        // The checkpoint files may still have entries for a removed log with the same topic name and partition number.
+        // Postpone the restore until these files have been rewritten. Otherwise, a restart after a crash would apply
+        // the stale entries to the restored log.
         guard !directory.hasStaleCheckpoints(restore.name),
             let entry = directory.deletedLogs.claim(restore.source)
         else {

@@ -18,11 +18,12 @@ package final class DeletedLogRestorer: DeletedLogListener {
     final class Restore {
         /// A restore moves through these steps in order, and may skip to `finished` from any of them.
         enum Step {
-            /// The restore waits until both of these conditions hold:
+            /// The restore has not begun yet. It waits until both of these conditions hold:
             ///
-            /// - All shards have stopped using the topic's name.
-            /// - The deleted topic's log has been moved to the set-aside store, the area on disk that keeps removed
-            ///   logs.
+            /// - All shards have applied the metadata up to `metadataOffset`, so that no shard still uses an earlier
+            ///   topic with the same name.
+            /// - The deleted topic's log has been moved to the area on disk that keeps removed logs (the set-aside
+            ///   store).
             case waiting
             /// The directory's background thread recovers the log, or syncs its move out of the store.
             case working

@@ -7,12 +7,12 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The log compactor of one event loop, like Kafka's `LogCleaner`. It selects the log that most needs compaction,
-/// compacts it on the directory's cleaner threads in 1 MiB steps, and swaps in the new segments. Confined to the
-/// loop.
+/// The log compactor of one event loop, like Kafka's `LogCleaner`. Use it only on that loop.
 ///
-/// Each loop compacts one log per directory at a time and selects the next as soon as that one is done. If no log needs
-/// compaction, it checks again after `log.cleaner.backoff.ms`.
+/// In each log directory, the compactor works on one log at a time. It selects the log that most needs compaction,
+/// compacts that log in 1 MiB steps on the directory's cleaner threads, and swaps in the new segments. It then
+/// immediately selects the next log. If no log needs compaction, the compactor checks again after
+/// `log.cleaner.backoff.ms`.
 package final class LogCleaner {
     /// One compaction in progress.
     private final class Compaction {

@@ -9,17 +9,18 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The driver that writes a replica's future log, for a move to another log directory (KIP-113) or for a rebuild from
-/// the leader. As with Kafka's `ReplicaAlterLogDirsThread`, the driver copies the current log into the future log, and
-/// the future log replaces the current log once it has caught up. The partition's `ReplicaLifecycle` holds the state of
-/// the operation. Confined to the partition's event loop.
+/// The driver that writes a replica's future log, either to move the replica to another log directory (KIP-113) or to
+/// rebuild the replica from the leader. Like Kafka's `ReplicaAlterLogDirsThread`, the driver copies the current log
+/// into the future log. Once the future log has caught up, it replaces the current log. In a rebuild, the
+/// `ReplicaRebuilder` first fills the beginning of the future log with the leader's batches.
 ///
-/// The source directory's background thread reads one chunk at a time, and the event loop appends the chunk to the
-/// future log. The partition blocks appends from the last chunk until the future log has replaced the current log.
-/// During that time, producers wait and fetchers retry. If the target directory fills up, the future log is deleted so
-/// that it does not block other writes to that directory.
+/// A background thread of the source directory reads the current log in chunks, and the event loop appends each chunk
+/// to the future log. The partition accepts no appends while the driver copies the last chunk and swaps the two logs.
+/// During that time, producers wait and fetchers retry.
 ///
-/// In a rebuild, the `ReplicaRebuilder` first fills the beginning of the future log with the leader's batches.
+/// If the target directory fills up, the driver deletes the future log to make room for other writes.
+///
+/// The partition's `ReplicaLifecycle` holds the state of the move or rebuild. Confined to the partition's event loop.
 package final class FutureReplica {
     /// The chunk size in bytes. The swap starts only when the copy lags by at most this much.
     static let chunkBytesMax = 1 << 20
@@ -226,8 +227,9 @@ package final class FutureReplica {
     private func catchUpAndSwap() throws(LogError) {
         let source = partition.log
         guard isCopying else {
-            // DeleteRecords can advance the log start offset until the future log replaces the current log. If the
-            // offset has advanced, sync the future log again, so that the records stay deleted after a power loss.
+            // A DeleteRecords request may have advanced the current log's start offset in the meantime. In that case,
+            // give the future log the new start offset, and sync the future log again before the swap. Otherwise the
+            // deleted records could reappear after a power loss.
             guard try !log.inheritStartOffset(of: source) else { return try syncBeforeSwap() }
             let decision = partition.decideReplacement(by: self)
             guard decision.isPermitted else { return partition.discardReplacement() }
@@ -290,8 +292,8 @@ package final class FutureReplica {
     /// Retries the copy later, after corrupt data was read from the source log. Corruption does not take a directory
     /// offline. The scrubber repairs the data from another replica.
     private func waitForRepair(_ error: LogError) {
-        // If this future replica is part of a rebuild of the log from the leader, fail the rebuild instead of waiting
-        // until the corrupt data is repaired. The next rebuild attempt fetches the affected records from the leader.
+        // If this copy serves to rebuild the log from the leader, fail the rebuild instead of waiting for a repair. The
+        // next rebuild attempt fetches the corrupt records from the leader again.
         guard rebuilder == nil else {
             return partition.reportFailure(of: rebuilder, in: directory, error)
         }
@@ -322,9 +324,9 @@ package final class FutureReplica {
                 directory.markFull()
                 return handleTargetFull()
             }
-            // Take the future log's directory offline, with one exception: a resource shortage while the replica is
-            // rebuilding its log from the leader. In a rebuild, the current log is usually in the same directory, and
-            // would go offline too.
+            // Take the future log's directory offline. Skip this if the replica is rebuilding its log from the leader
+            // and the error is only a resource shortage, such as too many open files. A rebuild usually writes to the
+            // directory of the current log, so the current log would go offline too.
             if rebuilder == nil || !error.isResourceShortage {
                 // Take the directory offline first, so that the future log is not deleted. If the replacement of the
                 // current log has failed halfway, the future log may be the only log that the next startup finds.

@@ -189,8 +189,9 @@ final class GroupCommit {
         }
     }
 
-    /// Writes a partition's in-memory batches to its segment, before a sync that does not use the journal. Returns
-    /// false if the write has failed. The partition then retries after `retryBackoff`.
+    /// Writes a partition's in-memory batches to its segment file, so that the caller can sync that file.
+    ///
+    /// - Returns: False if the write has failed. In that case, this method schedules a retry after `retryBackoff`.
     private func writeTail(of partition: Partition, in directory: LogDirectoryHandle) -> Bool {
         do throws(LogError) {
             if partition.log.isOnDisk { try partition.log.writeTail() }
@@ -223,9 +224,9 @@ final class GroupCommit {
 extension Partition: FlushableReplica {
     package func flushWriteFailed(_ error: LogError, in directory: LogDirectoryHandle) {
         guard error.isNoSpace else { return replicaManager.failDirectory(directory, error, name) }
-        // Mark the directory as full, but keep the directory's general reserve of disk space. The failed write was
-        // flushing in-memory batches. Such a write may use only the space that is reserved for these batches, and it
-        // has already used that space.
+        // Mark the directory as full, but do not release any of the directory's general reserve of disk space. The
+        // failed write was a flush of in-memory batches. These batches have their own reserved space, which is now used
+        // up, and they are not allowed to use the general reserve.
         guard directory.markFull() else { return }
         context.node.log.error(
             "diskFull", ["directory": directory.path, "partition": name, "cause": error])
@@ -243,8 +244,9 @@ extension Partition: FlushableReplica {
     }
 
     package func manifestSynced(_ sync: ManifestSync) {
-        // Syncing the manifest file may make a new log start offset durable. Report that offset here. The next flush of
-        // the partition would not report it, because that flush would have nothing left to sync.
+        // If this sync of the manifest file has made a new log start offset durable, call `logStartBecameDurable` now.
+        // That call cannot be left to the partition's next flush, because a flush makes the call only if the flush
+        // itself has made the offset durable.
         let logStart = log.durableLogStartOffset
         sync.completed()
         if log.durableLogStartOffset > logStart { logStartBecameDurable() }

@@ -41,8 +41,9 @@ extension LogMaintenance {
             for kind in [OffsetCheckpoint.Kind.recoveryPoint, .logStart, .cleaner] {
                 offsets[kind] = self.offsets(kind)
             }
-            // List each future log in the recovery point checkpoint. Otherwise the next startup would not keep the
-            // future log after a clean shutdown. Use the offset zero, so that no record counts as durable.
+            // Add each future log to the recovery point checkpoint, because the startup after a clean shutdown keeps
+            // only the future logs that are listed there. The offset zero means that none of the log's records count as
+            // durable.
             for (directory, name) in moves {
                 offsets[.recoveryPoint, default: [:]][directory, default: [:]][name] = .zero
             }

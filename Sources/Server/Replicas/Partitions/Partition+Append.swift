@@ -158,14 +158,14 @@ extension Partition {
     /// True if this partition's coordinator has loaded and accepts requests.
     private var isCoordinatorActive: Bool { coordinator.map { $0.rejection == nil } ?? false }
 
-    /// Appends a validated batch.
+    /// Appends a validated batch. Rejects a batch from a new producer if the memory limit for producer state is
+    /// reached.
     ///
-    /// A batch from a new producer is accepted only if the memory limit for producer state allows another producer.
-    /// Checking whether a producer is new costs an extra lookup, so this method checks in advance only if the batch's
-    /// sequence number is 0.
-    ///
-    /// If a new producer starts with another sequence number, the log rejects the batch. This method then checks the
-    /// memory limit, and retries the append with `isProducerAdmitted` set to true.
+    /// Finding out whether a producer is new costs an extra lookup, so the method distinguishes two cases:
+    /// - If the batch's sequence number is 0, the method looks up the producer before the append.
+    /// - Otherwise the method tries the append directly, and the log returns an error if the producer is new. If the
+    ///   memory limit allows another producer, the method then repeats the append with `isProducerAdmitted` set to
+    ///   true.
     private func append(
         _ batch: RecordBatchView, of part: PartitionProduceRequest, epoch: LeaderEpoch,
         isProducerAdmitted: Bool = false

@@ -55,8 +55,9 @@ extension Partition {
         replicaManager.corruptionListener?.watchCorruptRanges(of: key)
     }
 
-    /// Marks all corrupt ranges as unrepaired after a rebuild of the log from the leader has failed or was stopped.
-    /// Does nothing unless the log scrubber had decided to repair these ranges with a rebuild.
+    /// Records that the repair of the log's corrupt ranges has failed. Call this method when a rebuild of the log (a
+    /// complete new copy from the leader) has failed or was stopped. Does nothing if the rebuild was not meant to
+    /// repair these ranges.
     func markUnrepairedByRebuild() {
         guard log.isRepairedByRebuild else { return }
         for index in corruptRanges.indices { corruptRanges[index].isUnrepaired = true }

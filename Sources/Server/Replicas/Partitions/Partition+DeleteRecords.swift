@@ -79,8 +79,9 @@ extension Partition {
         guard try advanceLogStartDurably(to: offset, reason) else { return }
         context.node.log.info("recordsDeleted", ["partition": name, "logStart": offset.rawValue])
         replicaManager.maintenance.removeSegmentsBelowStart(of: self)
-        // Write the new log start offset to the checkpoint file at once if there is no other replica. If the log's
-        // manifest file is lost later, the checkpoint file is the only remaining source of that offset.
+        // If this is the only replica, also write the new log start offset to the checkpoint file at once. The log
+        // stores that offset in its manifest file. If the manifest file is lost, no other replica can supply the
+        // offset, so the checkpoint file serves as a second copy.
         if assigned.replicas.count == 1 { context.controlPlane?.run { $0.requestCheckpoints() } }
         fetchWatches.recordChange()
         // Wake parked follower fetches so that their responses carry the new log start offset.

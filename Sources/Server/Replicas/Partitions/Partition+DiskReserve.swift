@@ -30,12 +30,12 @@ extension Partition {
 
     /// Returns true if the follower has disk space for fetched records.
     ///
-    /// On a full disk, the follower may store records of earlier leader epochs in the reserved disk space. The reason
-    /// is that a new leader can serve all committed records only after `min.insync.replicas` replicas have caught up to
-    /// the start of the leader's epoch.
+    /// On a full disk, the follower is allowed to use the reserved disk space for records of earlier leader epochs. A
+    /// new leader depends on this: it cannot serve all committed records until `min.insync.replicas` replicas have
+    /// stored the records that precede its epoch.
     ///
-    /// The follower may use the reserved space for these records only if it is in the ISR, or if the ISR has fewer than
-    /// `min.insync.replicas` members.
+    /// This exception applies only if the leader needs this follower, that is, if the follower is in the ISR or the ISR
+    /// has fewer than `min.insync.replicas` members.
     func hasSpaceAsFollower(for records: SharedBytes) -> Bool {
         guard directory.isFull else { return true }
         guard isReserveAvailable else { return false }
@@ -45,14 +45,15 @@ extension Partition {
         var batches = RecordBatchSequence(records)
         do throws(RecordBatchError) {
             guard isNeeded, let header = try batches.next()?.header else { return false }
-            // Control batches and batches of earlier leader epochs may use the reserved disk space. In a mirrored log,
-            // only control batches may use it. All mirrored batches keep the source cluster's leader epochs, so they
-            // would all count as batches of earlier epochs.
+            // Transaction markers may always use the reserved disk space. Batches of earlier leader epochs may use it
+            // too, because a new leader needs its followers to catch up to the start of its epoch. This second rule
+            // does not apply to a mirrored log. Its batches have the source cluster's leader epochs, which cannot be
+            // compared with the local leader epoch.
             return header.isControl
                 || !keepsSourceEpochs && header.partitionLeaderEpoch < assigned.leaderEpoch
         } catch {
-            // The fetched batch is corrupt, so it may not use the reserved disk space. Once the disk has free space
-            // again, the regular append detects the corruption and rejects the batch.
+            // Do not use the reserved disk space for a corrupt batch. The error need not be reported here: once the
+            // disk has free space again, the regular append rejects the batch.
             return false
         }
     }

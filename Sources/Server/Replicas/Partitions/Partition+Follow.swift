@@ -7,14 +7,15 @@ internal import ServerCore
 internal import Telemetry
 
 extension Partition {
-    /// Truncates the log to the last offset at which it may still match the leader's, after the leader reported a
-    /// diverging epoch (KIP-595).
+    /// Truncates the log after the leader has reported a diverging epoch in a Fetch response (KIP-595). The log keeps
+    /// only the records that can still match the leader's log.
     ///
     /// - Parameters:
-    ///   - divergence: The diverging epoch of the response, and the end offset of that epoch in the leader's log.
-    ///   - leaderStart: The log start offset of the response.
-    ///   - sender: The leader and the leader epoch to which the request was sent.
-    ///   - isPrepared: True if the flusher has already performed the syncs that precede this truncation.
+    ///   - divergence: The diverging epoch, and the offset at which that epoch ends in the leader's log.
+    ///   - leaderStart: The leader's log start offset, according to the Fetch response.
+    ///   - sender: The leader and the leader epoch to which the Fetch request was sent.
+    ///   - isPrepared: True if the file syncs that a truncation requires are already done. This method starts these
+    ///     syncs if necessary, and calls itself with true when they have completed.
     func truncate(
         after divergence: OffsetAndEpoch, leaderStart: Offset, from sender: PartitionLeadership,
         isPrepared: Bool = false
@@ -31,10 +32,10 @@ extension Partition {
             replicaManager.followerListener?.followerOffsetsChanged(self)
             return
         }
-        // Handle a broker that was down when the operator confirmed a quorum recovery (docs/design/quorum.md). The
-        // confirmation resumed retention, so the leader may have deleted its old records. If the truncation would keep
-        // only records that the leader no longer has, the broker cannot verify the kept records. The broker then
-        // removes all of its local records, and saves a copy for the operator.
+        // Normally, keep the records below `point`. The exception is a broker that was down when the operator confirmed
+        // a quorum recovery (docs/design/quorum.md). Since that confirmation, retention may have deleted all of the
+        // leader's records below `point`. If so, the broker cannot verify its own records against the leader's log. It
+        // therefore removes all of its local records, and saves a copy for the operator.
         let isUnexamined = context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
         let keepsPrefix = !isUnexamined || point > leaderStart
         let target = truncationTarget(removingFrom: keepsPrefix ? point : log.logStartOffset)

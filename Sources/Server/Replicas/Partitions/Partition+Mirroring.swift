@@ -31,20 +31,20 @@ extension Partition {
     /// epochs. The local leader does not add its own epoch to such a log.
     var keepsSourceEpochs: Bool { mirror.map { !$0.topic.phase.isDetached } ?? false }
 
-    /// Returns true if this replica must remove an empty latest epoch (an epoch without records) from its leader epoch
-    /// cache. A mirrored log must remove such an epoch. Otherwise the log would reject the source cluster's batches,
-    /// which have lower epochs.
+    /// Returns true if this replica must remove the latest epoch from its leader epoch cache when that epoch has no
+    /// records. In a mirrored log, such an epoch would make the log reject the source cluster's batches, which have
+    /// lower epochs.
     ///
-    /// A follower whose records have all been deleted keeps the epoch. This follower may have missed a failback, in
-    /// which its topic changed from the source to the mirror. The cached epoch is the only remaining evidence that the
-    /// follower's log is older than the failback.
+    /// The exception is a follower whose records have all been deleted. This follower may have missed a failback, which
+    /// turned the local topic into a mirror of the other cluster's topic. The follower keeps the epoch, because nothing
+    /// else shows that its log dates from before the failback.
     func mustDropEmptyEpoch(asLeader isLeader: Bool) -> Bool {
         let isPurged = log.logStartOffset > .zero && log.logStartOffset == log.logEndOffset
         return keepsSourceEpochs && (isLeader || !isPurged)
     }
 
-    /// True if the log's latest leader epoch is lower than the leader epoch in which the mirrored topic failed over.
-    /// The log may then still have records that the failover removes.
+    /// True if the log's latest leader epoch is older than the failover of the mirrored topic. A failover truncates the
+    /// topic's logs, and such a log may not have been truncated yet.
     private var precedesFailover: Bool {
         mirror.map { (log.latestEpoch ?? .none).rawValue < $0.topic.failoverEpoch } ?? false
     }
@@ -52,16 +52,15 @@ extension Partition {
     /// The last stable offset. `read_committed` consumers, compaction and uploads to tiered storage stop at this
     /// offset.
     ///
-    /// In a mirrored topic, a failover can remove the newest records or abort their transactions. The last stable
-    /// offset never advances past such a record.
+    /// In a mirrored topic, this offset also stays before any record that a failover could still remove or abort.
     package var lastStableOffset: Offset {
         let stable = log.lastStableOffset(highWatermark: highWatermark)
         guard let mirror, isMirrored || precedesFailover else { return stable }
         return min(stable, max(Offset(mirror.cut.stableOffset), log.earliestOffset))
     }
 
-    /// True if the log extends beyond the offset at which a failover or failback of the cluster mirror truncates it
-    /// (the cut). The replica must perform that truncation before it can become the leader.
+    /// True if a failover or failback of the cluster mirror still has to remove records from the end of this log. The
+    /// replica must truncate its log to `mirror.cut.endOffset` before it can become the leader.
     package var hasRecordsBeyondCut: Bool {
         guard let mirror, log.logEndOffset.rawValue > mirror.cut.endOffset else { return false }
         return mirror.topic.phase == .logTruncation
@@ -143,21 +142,22 @@ extension Partition {
 
     /// Returns the offset to which the log must be truncated in order to remove the records from `offset` on.
     ///
-    /// Normally the result is `offset` or the log start offset, whichever is higher. The result can differ during a
-    /// failback, in which a cluster mirror removes the records that only this cluster has:
+    /// Normally the result is `offset` or the log start offset, whichever is higher. A failback (mirroring back into
+    /// the former source cluster) removes the records that only this cluster has, and has two special cases:
     ///
-    /// - If `offset` is below the log start offset, the result is `offset`. The source cluster has different records
-    ///   from that offset on.
-    /// - If compaction may have deleted a record below `offset` in favor of a record that is now being removed, the
-    ///   result removes the whole log. In the mirror phase `logTruncation`, the mirror then copies the log again.
+    /// - `offset` is below the log start offset. The result is still `offset`, because the source cluster has different
+    ///   records from there on.
+    /// - Compaction may have deleted a record below `offset` because a record at or after `offset` has the same key.
+    ///   Truncating at `offset` would lose that key. The result is then low enough to empty the log, and the mirror
+    ///   copies the log again in the phase `logTruncation`.
     ///
-    /// A failover can interrupt the failback. The compaction rule then also applies to a newly elected leader. That
-    /// leader's empty log causes the failover to be reported as incomplete.
+    /// If a failover interrupts the failback, a newly elected leader also empties its log in the second case. The
+    /// failover is then reported as incomplete.
     func truncationTarget(removingFrom offset: Offset) -> Offset {
         guard let mirror else { return max(offset, log.logStartOffset) }
-        // A failback (mirroring back into the former source cluster) is unfinished if `stableOffset` is zero. The
-        // failback resets `stableOffset` to zero, and the value stays zero until the mirror stores the offset at which
-        // a future failover would truncate the log.
+        // A failback mirrors a topic back into its former source cluster. The failback first resets `stableOffset` to
+        // zero. The mirror sets the value again when it stores the offsets for the next failover. A zero therefore
+        // means that the failback has not finished.
         let isInterruptedFailback = follower == nil && mirror.cut.stableOffset == 0
         if mirror.topic.phase == .logTruncation || isInterruptedFailback,
             mayLackSharedRecords(below: offset)
@@ -172,12 +172,12 @@ extension Partition {
     /// remove the newer record too.
     func mayLackSharedRecords(below offset: Offset) -> Bool {
         guard let mirror else { return false }
-        // An offset gap above `offset` may show that compaction has also removed records below `offset`. Check for such
-        // gaps only during a failback (mirroring back into the former source cluster). In all other cases, the gap was
-        // copied from the source cluster and does not affect the records below `offset`.
+        // A replica that has fetched from an already compacted log can only detect that compaction by its offset gaps.
+        // These gaps matter only in a failback (mirroring back into the former source cluster). Otherwise, the gaps
+        // were copied from the source cluster and do not affect the records below `offset`.
         //
-        // A failback normally truncates the log in the phase `logTruncation`. The second condition covers a replica
-        // that was down during that phase and truncates its log after the restart.
+        // A failback normally truncates the log in the phase `logTruncation`. A replica that was down during that phase
+        // truncates later, and the comparison with `sharedEndOffset` detects this case.
         let mayBeFailback =
             mirror.topic.phase == .logTruncation || offset.rawValue <= mirror.cut.sharedEndOffset
         return log.cleanedUpTo > offset || mayBeFailback && mayHaveCopiedCompaction(beyond: offset)
@@ -185,9 +185,11 @@ extension Partition {
 
     /// Returns true if this replica may have fetched its records from a log that was already compacted beyond `offset`.
     ///
-    /// A Fetch response does not show how far the sender's log is compacted. The method therefore treats any offset gap
-    /// in the fetched records as a sign of such compaction, even a gap below `offset`. There is one exception: a gap
-    /// below `offset` does not count if this log has only transaction markers from `offset` on.
+    /// A Fetch response does not show how far the sender's log is compacted, so this method looks for offset gaps:
+    ///
+    /// - A gap at or above `offset` always makes the result true.
+    /// - A gap in the fetched records below `offset` makes the result true if this log has anything other than
+    ///   transaction markers from `offset` on.
     private func mayHaveCopiedCompaction(beyond offset: Offset) -> Bool {
         log.isCompacted(from: offset)
             || settings.cleaning != nil && log.copiedGapEnd > log.logStartOffset
@@ -226,9 +228,11 @@ extension Partition {
         }
     }
 
-    /// Returns `cutEnd` rounded up to the end of a batch, because a log can be truncated only between batches. `cutEnd`
-    /// is the offset at which a mirror's failover truncates the log. It can lie inside a batch if a transaction has
-    /// committed a group offset that points into that batch.
+    /// Rounds `cutEnd` up to the end of a batch, because a log can be truncated only between batches.
+    ///
+    /// `cutEnd` is the offset at which a mirror's failover should truncate the log. The mirror can derive this offset
+    /// from a consumer group offset that a transaction has committed, and a group offset can point into the middle of a
+    /// batch.
     private func endOfLastBatch(below cutEnd: Offset) throws(LogError) -> Offset {
         guard cutEnd > log.logStartOffset else { return cutEnd }
         var batches = try log.read(
@@ -252,9 +256,9 @@ extension Partition {
             var end = Offset(mirror.cut.endOffset)
             if mirror.topic.phase == .stopping { end = try endOfLastBatch(below: end) }
             guard end < log.logEndOffset else {
-                // No record has to be removed. However, `hasRecordsBeyondCut` stays true as long as the log's latest
-                // leader epoch is older than the failover. Add the current leader epoch to the log, so that
-                // `hasRecordsBeyondCut` becomes false and the replica can become the leader.
+                // No record has to be removed, but `hasRecordsBeyondCut` still prevents the replica from leading. That
+                // property is true because the log's latest leader epoch is from before the failover. Start the current
+                // leader epoch in the log, which makes the property false.
                 try log.beginEpoch(assigned.leaderEpoch)
                 return becomeLeader(assigned, isFromResponse: false)
             }

@@ -28,8 +28,9 @@ extension Partition {
     /// move to any other directory. If `target` is the current directory, the call only cancels.
     package func move(to target: LogDirectoryHandle, resuming copied: PartitionLog? = nil) {
         if let copied, target === directory {
-            // A future log in the current log's directory is left over from a rebuild that a crash has interrupted.
-            // Remove it. The rebuild starts again if the log still needs it.
+            // `copied` is in the same log directory as the current log, so it does not come from a move. It comes from
+            // a rebuild (a fresh copy of the leader's log) that a crash has interrupted. Remove `copied`. If a rebuild
+            // is still necessary, it starts again from the beginning.
             return replicaManager.placement.remove(copied, of: self, in: target, after: .zero)
         }
         if let future, future.directory === target { return }
@@ -142,9 +143,9 @@ extension Partition {
 
     private func emptyCopy(in target: LogDirectoryHandle) throws(LogError) -> PartitionLog {
         let id = UUID.random { context.node.world.entropy.next() }
-        // If a future log is in the same log directory as the current log, give the future log the name of a deleted
-        // log until it is complete. Otherwise, if Apache Kafka started on this directory, Kafka would replace the
-        // current log with the incomplete future log.
+        // If the future log is in the same log directory as the current log, name it like a deleted log until it is
+        // complete. With the usual `-future` name, an Apache Kafka broker that started on this log directory would
+        // replace the current log with the incomplete copy.
         let path =
             target === directory
             ? "\(target.path)/\(LogDirectoryName.deleted(name, id))"
@@ -158,8 +159,10 @@ extension Partition {
         return copy
     }
 
-    /// Closes the future log of a move for a clean shutdown, so that the next process can resume the move. Returns the
-    /// directory of that log, or nil if the replica has no move that may be resumed. Blocks on disk I/O.
+    /// Suspends the replica's move to another log directory during a clean shutdown. Closes the future log, so that the
+    /// broker can resume the move after its restart. Blocks on disk I/O.
+    ///
+    /// - Returns: The log directory of the future log, or nil if no move was suspended.
     func suspendMove() -> LogDirectoryHandle? {
         // Do not suspend the move if the metadata already assigns the replica to the move's destination directory.
         // Suspending a move leaves the incomplete future log on disk. If Apache Kafka were then started on these

@@ -6,18 +6,18 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Prepares a follower's truncation by running two syncs on the log directory's flusher thread. That thread syncs the
-/// logs of many partitions together (decision 0509).
+/// Before a follower truncates its log, these methods run the necessary fsyncs in the background. The fsyncs run on the
+/// log directory's flusher thread, which syncs the logs of many partitions together (decision 0509).
 ///
-/// - The first sync makes the segment files durable. It is needed for the batches that so far are durable only in the
-///   journal.
-/// - The second sync records the truncation in the log's manifest file. This record invalidates the log's journal
-///   entries.
+/// 1. Sync the segment files, because some batches may so far be durable only in the write-ahead journal.
+/// 2. Record the truncation in the log's manifest file, and sync that file. From then on, the log's existing journal
+/// entries are invalid.
 ///
-/// During the syncs, the follower does not fetch. The follower keeps its records, so it can still become the leader.
+/// During these steps, the follower does not fetch. It has not removed any records yet, so it can still become the
+/// leader.
 ///
-/// The preparation is only an optimization. If the log changes after the syncs, the truncation itself syncs again, on
-/// the event loop.
+/// These steps are only an optimization. If the log changes between these steps and the truncation, the truncation
+/// repeats the fsyncs on the event loop.
 extension Partition {
     private struct PendingTruncation {
         let offset: Offset
@@ -27,8 +27,10 @@ extension Partition {
         let truncate: () throws(LogError) -> Void
     }
 
-    /// Prepares a truncation to `offset`, and then calls `truncate`. Does not call `truncate` if a sync fails or the
-    /// replica's state changes in the meantime. The leader's next response then requests the truncation again.
+    /// Runs the fsyncs that a truncation to `offset` needs in the background, and then calls `truncate`.
+    ///
+    /// If an fsync fails or the replica's state changes in the meantime, this method skips `truncate`. The follower
+    /// tries again when the leader's next response asks for the truncation.
     func prepareTruncation(to offset: Offset, then truncate: @escaping () throws(LogError) -> Void)
         throws(LogError)
     {
@@ -68,8 +70,8 @@ extension Partition {
         directory.flusher.sync([], paths: sync.paths, on: context.loop) { failure in
             let (partition, pending) = bound.take()
             if failure == nil, !directory.isOffline { partition.manifestSynced(sync) }
-            // Ignore a missing manifest file. Either the log's directory was renamed in the meantime and the file is at
-            // its new path, or the truncation will write the file again.
+            // It is harmless if the sync did not find the log's manifest file. If the log's directory has just been
+            // renamed, the file still exists under the new path. Otherwise the truncation will write the file again.
             if let failure, failure.kind != .notFound {
                 partition.syncFailed(failure, in: directory)
             }

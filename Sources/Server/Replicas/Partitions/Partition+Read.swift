@@ -297,9 +297,11 @@ extension Partition {
         return [.bytes(bytes)]
     }
 
-    /// Returns a verifier that checks the CRCs, base offsets and leader epochs of batches before they are sent. The
-    /// verifier checks only data that has to be read from disk, because data from the page cache reaches the socket
-    /// without passing through this process. A failed check triggers an immediate scrub of the segment.
+    /// Returns a verifier that checks the CRCs, base offsets and leader epochs of batches before they are sent. If a
+    /// check fails, the log scrubber examines the segment immediately.
+    ///
+    /// The verifier sees only the data that this process has to read from disk. Data that is already in the page cache
+    /// is not checked, because the kernel sends it directly to the socket.
     private func verifier(for slice: LogSlice) -> FileRegionVerifier {
         let (owner, key) = (LoopBound(replicaManager, on: context.loop), key)
         let check = log.readCheck(for: slice)

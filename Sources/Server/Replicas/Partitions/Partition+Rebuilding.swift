@@ -64,9 +64,9 @@ extension Partition {
         } catch {
             throw .corruptBatch(error)
         }
-        // A mirrored topic also has offset gaps that it has copied from the source cluster's compacted log. All
-        // replicas have these gaps, so they do not mean that this follower has missed records. In a mirrored topic,
-        // therefore ignore the gaps above the leader's high watermark.
+        // In a mirrored topic, ignore the offset gaps at or above the leader's high watermark. Such gaps were copied
+        // from the source cluster's compacted log. Every replica has them, so they do not mean that this follower has
+        // missed records.
         return LogRebuild.endOfLastGap(
             in: batches, after: log.logEndOffset,
             below: isMirrored ? leaderHighWatermark : Offset(.max))
@@ -133,12 +133,12 @@ extension Partition {
         guard let isHighWatermarkCurrent = leader?.isHighWatermarkCurrent else {
             return .failure(.notLeaderOrFollower)
         }
-        // A follower must not rebuild its log from this leader in two cases:
-        // - The leader's log has an offset gap that no other replica has confirmed as legitimate. The gap may be a lost
-        //   segment whose records the follower still has.
-        // - The leader was just elected, so its high watermark may be too low, and its log is compacted above that high
-        //   watermark. Compaction has removed records in favor of newer records with the same keys. The follower relies
-        //   on the high watermark to know how far its log must reach in order to contain these newer records.
+        // Reject the follower's rebuild in two cases:
+        // - This log has an offset gap that has not been checked against another replica. The gap may be a lost segment
+        //   whose records the follower still has.
+        // - This leader was just elected, so its high watermark may be too low, and compaction has run above that high
+        //   watermark. The follower could then finish its rebuild too early. It would have neither the old records that
+        //   compaction removed nor the newer records that replaced them.
         guard log.health.unconfirmedGaps.isEmpty,
             isHighWatermarkCurrent || !log.isCompacted(from: highWatermark)
         else { return .failure(.offsetNotAvailable) }

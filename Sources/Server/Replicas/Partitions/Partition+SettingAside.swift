@@ -125,10 +125,12 @@ extension Partition {
     /// broker keeps a copy of the removed records, and stores this classification with the copy.
     private func impactOfKeeping(_ removal: Removal) -> SetAsideImpact {
         guard context.isDeletionHeld else { return removal.impact ?? .possiblyCommitted }
-        // Deletions are suspended because an operator has recovered the metadata quorum. The recovered metadata may
-        // have an outdated ISR, so the leader may lack committed records. `removal.impact` may therefore understate the
-        // loss. If the records seem safe to delete (the impact is nil), treat them as possibly committed. Otherwise
-        // treat them as committed.
+        // An operator has recovered the metadata quorum, and has not confirmed the recovery yet. The recovered ISR may
+        // be outdated, so the leader may lack committed records. The removal may thus lose more than `removal.impact`
+        // says, so assume a worse impact:
+        //
+        // - Records that seem safe to delete (the impact is nil) count as possibly committed.
+        // - All other records count as committed.
         return removal.impact == nil ? .possiblyCommitted : .committed
     }
 

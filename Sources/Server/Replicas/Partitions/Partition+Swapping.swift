@@ -20,16 +20,18 @@ extension Partition {
         return decideRemoval(of: log.logStartOffset..<log.logEndOffset, reason)
     }
 
-    /// Durably renames the current log's directory, so that the future log of `moved` can take its place. Returns the
-    /// new path of the current log, or nil if that log has no files. Blocks briefly on disk I/O.
+    /// Durably renames the directory of the partition's current log, so that the log of the future replica `moved` can
+    /// replace the current log. Blocks briefly on disk I/O.
+    ///
+    /// - Returns: The path of the renamed directory, or nil if the current log has no files.
     func renameForSwap(with moved: FutureReplica) throws(LogError) -> String? {
         try writeMoveMarker(to: moved.directory)
         let fileSystem = context.node.world.fileSystem
         do throws(LogError) {
-            // When a follower rebuilds its log from the leader, it writes the new log (the future log) to a directory
-            // that is named like a deleted log. The future log is now complete, so durably give its directory the
-            // regular name of a future log. Do this before the current log is renamed, so that a startup after a crash
-            // finds the future log.
+            // Durably give the future log's directory the regular name of a future log, if it has another name. It has
+            // another name if a follower has rebuilt its log from the leader: the unfinished copy uses the directory
+            // name of a deleted log. This rename must precede the rename of the current log, so that the broker finds
+            // the future log after a crash.
             if case let path = completePath(of: moved), path != moved.log.directory,
                 moved.log.isOnDisk
             {
@@ -150,9 +152,10 @@ extension Partition {
 
     /// Indicates whether the old log may contain committed records that the rebuilt log lacks.
     ///
-    /// The value is `.noLoss` for an ordinary rebuild, which is needed only because the replica has missed a
-    /// compaction. The broker keeps old logs on disk, but deletes the `.noLoss` logs when disk space is low. Without
-    /// that deletion, the many rebuilds after an outage could fill the disk.
+    /// The value is `.noLoss` for an ordinary rebuild. Such a rebuild is needed only because the leader's compaction
+    /// may have removed tombstones or markers before this replica fetched them. The broker keeps old logs on disk, but
+    /// when disk space is low, it deletes the old logs that are marked `.noLoss`. Otherwise, the many rebuilds after an
+    /// outage could fill the disk.
     ///
     /// The value is `.possiblyCommitted` for any other rebuild, because the leader's log may be incomplete. For
     /// example:

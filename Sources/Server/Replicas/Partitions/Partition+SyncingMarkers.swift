@@ -11,9 +11,9 @@ internal import ServerCore
 extension Partition {
     /// True if this replica must sync its log before it acknowledges further records.
     ///
-    /// A sync can be necessary even with `flush.before.ack=false`. For example, just after `flush.before.ack` has
-    /// changed from true to false, the log can still have batches that are only in memory. Without a sync, `kill -9`
-    /// would lose these batches.
+    /// The value can be true even with `flush.before.ack=false`. For example, with `flush.before.ack=true`, the log
+    /// buffers batches in memory until the next sync. If the config then changes to false, the buffered batches still
+    /// need that sync. Otherwise `kill -9` would lose them.
     var needsSyncBeforeAck: Bool {
         settings.flushBeforeAck || log.hasUncommittedTail
             || log.hasUnsyncedTransactionMarker
@@ -30,11 +30,11 @@ extension Partition {
         if syncState == .idle { replicaManager.groupCommit.add(self) }
     }
 
-    /// Acknowledges the records that were appended while the log's last fsync was running. Call this method when that
-    /// fsync ends. The method has an effect only in a topic with `flush.before.ack=false`.
+    /// Acknowledges the records that were appended during an fsync of the log, without waiting for another fsync. Call
+    /// this method when the fsync ends. The method does nothing unless the topic has `flush.before.ack=false`.
     ///
-    /// If the records include a transaction marker, this method starts another fsync instead, because a marker must be
-    /// durable before it is acknowledged.
+    /// Transaction markers are an exception, because they must be durable before they are acknowledged. If a marker was
+    /// appended during the fsync, this method starts another fsync, and the acknowledgement waits for it.
     func acknowledgeUnsyncedRecords() {
         if !settings.flushBeforeAck, role != .idle { syncIfNeeded() }
     }

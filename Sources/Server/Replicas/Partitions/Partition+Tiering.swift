@@ -83,10 +83,11 @@ extension Partition {
         }
     }
 
-    /// Starts to write the durable log start offset to `__remote_log_metadata` (docs/design/tiered-storage.md).
+    /// Starts to write the log start offset to `__remote_log_metadata` (docs/design/tiered-storage.md). The method uses
+    /// the log start offset that is durable on the local disk.
     ///
-    /// - Returns: False while the caller must wait for the write. True if the write has completed or is not needed, or
-    ///   if the metadata topic has lost records and accepts no writes.
+    /// - Returns: False if the caller must wait for the write. True if nothing remains to be written. Also true if
+    ///   `__remote_log_metadata` has lost records, because that topic then accepts no writes.
     func recordLogStartRemotely() -> Bool {
         replicaManager.remoteLogs?.recordLogStart(of: self) ?? true
     }
@@ -165,9 +166,9 @@ extension Partition {
         guard follower != nil || isWaitingToLead, !areAppendsBlocked, !lifecycle.isTruncating,
             offset > log.logEndOffset
         else { return }
-        // Restarting the log at `offset` discards all local records. A follower does this because the next records that
-        // it needs exist only in remote storage. A newly elected leader, however, has no proof that remote storage has
-        // the discarded records. The leader therefore keeps these records elsewhere on disk instead of deleting them
+        // Restarting the log at `offset` removes all local records. A newly elected leader has no proof that remote
+        // storage has a copy of these records. So if this replica is about to become the leader, treat the records as
+        // possibly committed. They are then kept elsewhere on disk instead of being deleted
         // (docs/design/tiered-storage.md).
         let removal = removalOfWholeLog(
             restartingAt: offset,

@@ -69,9 +69,9 @@ extension Partition {
     /// The offset that the high watermark must reach before a consumer's read is served; nil if the read need not wait.
     var readBarrierOffset: Offset? {
         guard let leader else { return nil }
-        // The read must also wait until the high watermark reaches the first offset of the current leader epoch. After
-        // a crash, the high watermark restarts at its checkpointed value, so acknowledged records of earlier epochs can
-        // lie above it. Those records become readable only after the leader has synced them.
+        // After a crash, the high watermark restarts at its checkpointed value. Acknowledged records of earlier leader
+        // epochs can then be above the high watermark until the leader has synced them. To keep the consumer from
+        // missing these records, also wait for the high watermark to reach the start of the current leader epoch.
         let end = max(uncommittedAckEnd, leader.epochStart)
         return end > highWatermark && leader.commitsWithoutFollowers ? end : nil
     }

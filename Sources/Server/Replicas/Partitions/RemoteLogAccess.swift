@@ -8,9 +8,12 @@ package import ProducerState
 /// The interface through which a shard's replicas reach their records in tiered storage (KIP-405). No method waits for
 /// the object store.
 package protocol RemoteLogAccess: AnyObject {
-    /// True if the broker has confirmed that its cluster owns the tiered storage bucket. Until then, the topic configs
-    /// may be outdated or belong to a clone of the cluster, so a replica must not discard remote records because of
-    /// these configs (docs/design/tiered-storage.md).
+    /// True if the broker has confirmed that its cluster owns the tiered storage bucket
+    /// (docs/design/tiered-storage.md).
+    ///
+    /// While the value is false, a replica must not discard remote records, even if the topic configs require it. The
+    /// broker may have outdated configs, or it may be part of a second cluster that was started on copies of the
+    /// owner's disks.
     var ownsBucket: Bool { get }
     /// Called before the broker reads the partitions of one Fetch request. All remote reads of that request share one
     /// download limit (docs/design/tiered-storage.md).
@@ -69,12 +72,12 @@ package struct RemoteReadRequest: Sendable {
     package var minOneBatch = true
     /// True if the result must list the aborted transactions.
     package var isReadCommitted = false
-    /// False while the broker makes its first attempt to serve the Fetch request. True once the request has had to wait
-    /// for records.
+    /// True if the Fetch request has already waited for records, and false during the broker's first attempt to serve
+    /// the request.
     ///
-    /// The value determines whether this read may evict cached remote records that no consumer has read yet. During the
-    /// first attempt, the read must not evict these records, because the request may still get records from its other
-    /// partitions.
+    /// Only a request that has waited may evict unread records from the cache to make room for its own download. During
+    /// the first attempt, an eviction may be unnecessary, because the request's other partitions may have records to
+    /// return.
     package var hasWaited = true
 
     package init(_ offsets: Range<Offset>, maxBytes: Int) {

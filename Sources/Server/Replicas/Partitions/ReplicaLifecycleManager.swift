@@ -44,8 +44,9 @@ package final class ReplicaLifecycleManager {
 
     /// Removes the replicas that the metadata image does not assign to this broker.
     ///
-    /// A replica's topic may be missing from the image although this broker has seen no deletion of the topic in the
-    /// metadata log. The metadata may then have lost the topic, so the broker keeps the replica's files as a stray log.
+    /// If a replica's topic is missing from the image, the broker checks whether it has seen the topic's deletion in
+    /// the metadata log. If it has not, the topic may be missing because metadata was lost. In that case, the broker
+    /// keeps the replica's files as a stray log.
     package func reconcile() {
         mustReconcile = false
         for partition in replicaManager.partitionsInOrder {
@@ -127,19 +128,23 @@ package final class ReplicaLifecycleManager {
         moveMarkers.removeAll { $0.key == key }
     }
 
-    /// Returns true if an offline log directory may hold the replica's log, although the metadata does not assign the
-    /// replica to that directory. This can happen after a move to that directory, and after the topic was undeleted.
+    /// Returns true if the replica's log may be in an offline log directory other than the directory that the metadata
+    /// assigns to the replica. This is possible in two cases:
+    ///
+    /// - The broker has moved the log to the offline directory, and the controller has not recorded the move yet.
+    /// - An operator has restored the topic after its deletion, and the topic's old log may be in the offline
+    ///   directory.
     private func mayBeInOfflineDirectory(_ key: PartitionKey, _ state: PartitionImage) -> Bool {
         let storage = replicaManager.storage
         if moveMarkers.contains(where: { $0.key == key && storage.directory($0.target) == nil }) {
             return true
         }
-        // If the topic was undeleted, its old log may be in an offline directory, so the replica normally waits for
-        // that log.
+        // An operator may have restored the topic after its deletion. The topic's old log may then be in an offline
+        // directory, and the replica must wait for that log.
         //
-        // The exception is a replica that is in the ISR or ELR, or is the last known leader. In that case the
-        // undeletion has elected this replica even though its log was unavailable. The operator has thus accepted an
-        // empty partition.
+        // Do not wait if the replica is in the ISR or ELR, or is the last known leader. In that case, the controller
+        // chose this replica for the restored topic although the old log was unavailable. This means that the operator
+        // has accepted an empty partition.
         guard storage.hasOffline, !state.reliesOnData(of: context.nodeID) else { return false }
         return context.image.deletedTopic(key.topicID)?.partitions(on: context.nodeID)
             .contains(key.partition) == true
@@ -298,12 +303,14 @@ package final class ReplicaLifecycleManager {
     }
 
     /// Removes a replica from this broker. The replica's directory is renamed immediately, so that a new topic can use
-    /// the same topic name. The renamed directory is deleted after `file.delete.delay.ms`. The log of a topic that can
-    /// be undeleted is retained instead.
+    /// the same name. The directory is deleted after `file.delete.delay.ms`, except in these cases:
     ///
-    /// - Parameter isStray: True if this broker has seen no request to delete the replica. The files are then kept as a
-    ///   stray log. While deletions are suspended after a quorum recovery, every log that has records is kept as a
-    ///   stray log.
+    /// - If the topic can be undeleted, the log is retained for that purpose.
+    /// - If `isStray` is true, the log stays on disk as a stray log, which the broker does not serve.
+    /// - After a recovery of the metadata quorum, the broker temporarily deletes no records. During that time, every
+    ///   log that has records also stays as a stray log.
+    ///
+    /// - Parameter isStray: True if this broker has seen no request to delete the replica.
     package func discard(_ partition: Partition, isStray: Bool = false) {
         let log = partition.log
         let offsets = log.logStartOffset..<(log.size > 0 ? log.logEndOffset : log.logStartOffset)
@@ -317,11 +324,11 @@ package final class ReplicaLifecycleManager {
             partition.directory.markCheckpointsStale(partition.name)
             context.controlPlane?.run { $0.requestCheckpoints() }
         }
-        // If the topic can be undeleted, retain the log together with the logs of other deleted topics.
+        // If the topic can be undeleted, retain its log for a later undeletion.
         //
-        // Skip this step for a stray log while deletions are suspended after a quorum recovery. The recovered metadata
-        // may be outdated: the topic may already have been undeleted and have new records. The code below therefore
-        // keeps the log as a stray log.
+        // There is one exception. After a quorum recovery (`isHeld`), the metadata may be outdated: it may show a topic
+        // as deleted although the topic was undeleted and has new records. If this broker has seen no request to delete
+        // the replica (`isStray`), the code below keeps the log as a stray log instead.
         if !(isStray && isHeld), replicaManager.deletedLogListener?.retain(partition) == true {
             return
         }

@@ -8,9 +8,14 @@ internal import ServerCore
 /// Measures the replicas' latencies for the `SlowReplicaDetector`, and removes replicas with a slow disk or network
 /// link from the ISRs (docs/design/replication.md).
 extension ReplicaManager {
-    /// Includes the partition in the next check for slow replicas, if the partition's leader is currently measuring how
-    /// long a replica takes to acknowledge records. Call this method after each event that can start such a
-    /// measurement: an append, the leader's own acknowledgement, and a follower's fetch.
+    /// Adds the partition to the next check for slow replicas, if the leader has a latency measurement in progress. A
+    /// measurement is the time that a replica takes to acknowledge records.
+    ///
+    /// Call this method after each event that can start a measurement:
+    ///
+    /// - The leader appends records.
+    /// - The leader's own replica acknowledges records.
+    /// - A follower fetches.
     func trackLatencies(of partition: Partition) {
         guard !partition.isMeasured, partition.leader?.isMeasuringLatencies == true,
             context.node.slowReplicas.threshold != nil
@@ -117,20 +122,19 @@ extension ReplicaManager {
         context.node.slowReplicas.record { detector in
             detector.record(samples, isSynced: partition.settings.flushBeforeAck)
             guard let own = context.location(of: context.nodeID, in: state) else { return }
-            // Tell the detector which disk holds the leader's replica, so that the detector can name this disk as the
-            // cause if the replica is slow. The network cannot be the cause, because the latency of the leader's own
-            // replica depends only on its disk syncs.
+            // Tell the slow replica detector which log directory holds this broker's replica. If that replica is slow,
+            // the detector reports the directory's disk as the cause. This broker is the leader, so the latency of its
+            // replica depends only on disk syncs and not on the network.
             detector.slowSyncReported(at: own, path: partition.directory.path)
         }
     }
 
-    /// Returns the partition's replicas that are on a slow disk or behind a slow network link. Two kinds of replicas
-    /// are omitted:
+    /// Returns the partition's replicas that are on a slow disk or behind a slow network link. The result excludes two
+    /// kinds of slow replicas:
     ///
-    /// - A replica that a reassignment is waiting for, because the reassignment completes only when that replica is in
-    ///   the ISR.
-    /// - This broker's replica, if the broker is slow because of the load on the partitions that it leads. The same
-    ///   load would make the next leader slow too.
+    /// - A replica that must be in the ISR before an ongoing reassignment can complete.
+    /// - This broker's own replica, if the broker is slow because the partitions that it leads are busy. Moving the
+    ///   leadership would not help, because the load would move to the new leader.
     private func slowReplicas(of partition: Partition, among slow: [SlowReplica]) -> [BrokerID] {
         guard let state = context.image.partition(partition.key) else { return [] }
         let isShrinking = state.removingReplicas.count > state.addingReplicas.count

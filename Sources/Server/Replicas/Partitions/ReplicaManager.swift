@@ -31,8 +31,9 @@ package final class ReplicaManager {
         ((PartitionKey, Range<Offset>, RemovalReason, RemovalPolicy.Decision) -> Void)?
     var appendWorkBudget = AppendWorkBudget()
     var followerMemory = FollowerMemoryCheck()
-    /// The tracker of the batches from idempotent producers that the leader has rejected with a retriable error. The
-    /// leader rejects the producer's following batches too, so that the producer retries all batches in sequence order.
+    /// The tracker of retriable errors that the leader has returned to idempotent producers. After the leader has
+    /// rejected a batch with such an error, it also rejects the same producer's following batches. The producer then
+    /// retries all these batches in sequence order.
     var retriableErrors = RetriableErrorTracker()
     /// The bytes of records that the current read may still copy into its response.
     var copyAllowance = ReplicaManager.copiedBytesMax
@@ -70,8 +71,9 @@ package final class ReplicaManager {
         topicSettings = TopicSettingsCache(context: context)
     }
 
-    /// The error for a request to an offline replica. A stopping broker closes its logs while its connections are still
-    /// open. No disk has failed in that case, so the broker returns the same error as after its leadership has moved.
+    /// The error for a request to an offline replica. This is normally `KAFKA_STORAGE_ERROR`. During a shutdown,
+    /// however, requests can still arrive after the broker has closed its logs. No disk has failed in that case, so the
+    /// error is `NOT_LEADER_OR_FOLLOWER`.
     package var offlineReplicaError: ErrorCode {
         context.isClosed ? .notLeaderOrFollower : .kafkaStorageError
     }

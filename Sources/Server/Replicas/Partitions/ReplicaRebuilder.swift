@@ -7,12 +7,16 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The driver that rebuilds a follower's log from the leader during one leader epoch, using the state machine
+/// Rebuilds a follower's log from the leader during one leader epoch. This class performs the I/O for the state machine
 /// `LogRebuild` (decision 0507). Confined to the partition's event loop.
 ///
-/// Each attempt builds a `FutureReplica` beside the replica's log. This class fetches the first part of the future log,
-/// called the leader section, from the leader. The future replica then copies the remaining records from the local log,
-/// and swaps the logs. A failure discards only the future log.
+/// Each attempt builds a new log (a `FutureReplica`) next to the current log, in three steps:
+///
+/// - This class fetches the older records from the leader. These records are called the *leader section*.
+/// - The `FutureReplica` copies the remaining records from the current log.
+/// - The new log replaces the current log.
+///
+/// If the attempt fails, the new log is discarded, and the current log stays in use.
 final class ReplicaRebuilder {
     /// The maximum number of logs that one event loop rebuilds at a time. Each rebuild needs a connection, a response
     /// buffer and disk space. The other replicas wait.
@@ -56,8 +60,9 @@ final class ReplicaRebuilder {
     /// Returns true if the replica fetcher may fetch this partition during the rebuild. After a result of false, the
     /// rebuilder notifies the fetcher when it may resume.
     func admitFetch() -> Bool {
-        // The follower may postpone its regular fetches to wait for the rebuild, but only if the rebuild can run.
-        // Therefore try to start the rebuild first, which reveals whether anything prevents it.
+        // `state.admitFetch` can pause the follower's regular fetches to let the rebuild finish first. It must not do
+        // so if an obstacle, such as a full disk, prevents the rebuild. Try to start the rebuild now, so that `state`
+        // knows about any obstacle.
         startAttemptIfDue()
         let assigned = partition.assigned
         let wanted = min(max(partition.settings.minInSync, 2), assigned.replicas.count)
@@ -76,9 +81,12 @@ final class ReplicaRebuilder {
         if logEnd < highWatermark { resumeFetching() }
     }
 
-    /// Makes the rebuild fetch all records below `end` from the leader. Called when offset gaps in newly fetched
-    /// batches show that this follower may have missed tombstones or transaction markers below `end`. If the current
-    /// rebuild attempt has already finished fetching from the leader, this method abandons the attempt.
+    /// Handles the discovery that this follower may have missed tombstones or transaction markers below `end`. Offset
+    /// gaps in newly fetched batches reveal this.
+    ///
+    /// The follower is rebuilding its log, and must now copy all records below `end` from the leader. If the current
+    /// rebuild attempt has already finished copying from the leader, it is too late to copy more, so this method
+    /// abandons the attempt.
     func missedRecords(below end: Offset) {
         if state.replacement?.extendLeaderSection(to: end) == false {
             partition.abandonCopyFromLeader()
@@ -175,10 +183,10 @@ final class ReplicaRebuilder {
 
     // MARK: Reading the leader section
 
-    /// Performs one step of copying the leader's records into the future replica's log. When this step has finished,
-    /// the next step of `future` is scheduled.
+    /// Performs one step of copying the leader's records into the log of `future`. The step runs asynchronously, and
+    /// schedules the next step when it has finished.
     ///
-    /// - Returns: False if no more records are needed from the leader. In that case, no next step is scheduled.
+    /// - Returns: False if all required records have been copied from the leader. The method then schedules nothing.
     func continueLeaderSection(of future: FutureReplica) -> Bool {
         if let obstacle = findObstacle(isStarting: false) {
             fail(obstacle)
@@ -203,9 +211,9 @@ final class ReplicaRebuilder {
             fetch(from: offset, .replacement(copy)) { $0.handleRecords($1, for: future) }
         case .waitForLog: future.scheduleStep(after: Self.pollInterval)
         case .releaseLeader:
-            // The leader does not remove tombstones while this follower copies the leader's log. Fetch from the end of
-            // the copied range to tell the leader that the copy is complete. The result of this fetch does not matter,
-            // because the leader resumes removing tombstones after a timeout anyway.
+            // The leader has been keeping its tombstones while this follower copied the log. Tell the leader that the
+            // follower has finished, by sending a fetch at the offset where the copying ends. Ignore the result: if the
+            // fetch fails, the leader resumes removing tombstones after a timeout.
             fetch(from: copy.end, .replacement(copy)) { _, _ in future.scheduleStep(after: .zero) }
         case .abandon: fail(.failure("the copy has made no progress for several minutes"))
         case .finish: return false
@@ -269,9 +277,9 @@ final class ReplicaRebuilder {
         case .failure(let failure): fail(.failure("the leader returned \(failure.cause)"))
         case .success(let response):
             leaderResponded(highWatermark: response.highWatermark)
-            // If the leader runs Apache Kafka, it returns only committed records to this fetch. Fail if the rebuild
-            // needs records that are not committed yet. Waiting might never end, because the leader may need this
-            // follower in the ISR in order to commit these records.
+            // Fail the log rebuild if it needs records that the leader has not committed yet. An Apache Kafka leader
+            // returns only committed records to the rebuild's Fetch requests. Waiting for the commit could take
+            // forever, because the leader may be unable to commit until this follower is back in the ISR.
             if response.records.isEmpty, response.highWatermark <= future.log.logEndOffset {
                 return fail(
                     .failure("the leader has not committed the records that the copy needs"))

@@ -68,10 +68,11 @@ package final class TopicSettingsCache {
             ])
     }
 
-    /// Logs a warning that a topic enables tiered storage although this broker has no tiered storage. The topic's
-    /// replicas on this broker ignore the local retention settings and do not advance their log start offsets. They
-    /// therefore delete no records that would have to be uploaded first, and can safely become leaders
-    /// (docs/design/storage.md).
+    /// Logs a warning that a topic enables tiered storage although this broker has no tiered storage.
+    ///
+    /// The broker keeps running (docs/design/storage.md). Its replicas of the topic ignore the local retention settings
+    /// and do not advance their log start offsets. Even as leaders, these replicas therefore never delete a record that
+    /// has not been uploaded yet.
     private func warnOfTieredStorage(_ topic: Identifier) {
         context.node.log.write(
             .warn, "tieredTopicStoredLocally", peer: topic.text,

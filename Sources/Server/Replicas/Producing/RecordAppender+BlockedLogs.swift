@@ -6,16 +6,16 @@ extension RecordAppender {
     /// The interval at which a delayed batch checks whether its partition's log accepts appends again.
     private static let blockedLogPollInterval = Duration.milliseconds(2)
 
-    /// Returns true if the records must wait because the leader's log is briefly blocked, for example at the end of a
-    /// move between log directories. The later batches of the partition wait behind these records.
+    /// Delays the append of a produced batch while the leader's log is briefly blocked, for example at the end of a
+    /// move between log directories. Returns true if the batch was delayed. Later batches for the same partition are
+    /// queued after it. If the log is still blocked when the request times out, the batch is rejected.
     ///
-    /// The records wait instead of failing, because a Kafka broker returns no error in this situation. Even a retriable
-    /// error makes KafkaJS duplicate or lose the records of other partitions. The partition rejects the batch only
-    /// after the request's timeout.
+    /// An Apache Kafka broker returns no error in this situation, so Martlet avoids an error too. Even a retriable
+    /// error makes KafkaJS duplicate or lose records that it has sent to other partitions.
     ///
-    /// A transaction marker fails instead of waiting, because its coordinator retries. If the marker waited, a batch
-    /// whose transaction verification completes in the meantime would be appended after the marker, and would begin a
-    /// hanging transaction (KIP-890).
+    /// Transaction markers are never delayed. They fail, and the transaction coordinator retries them. A delayed marker
+    /// would be unsafe: another batch could pass transaction verification during the delay, be appended after the
+    /// marker, and begin a hanging transaction (KIP-890).
     func holdsWhileLogIsBlocked(
         _ part: PartitionProduceRequest, of batch: ShardProduceRequest, for partition: Partition
     ) -> Bool {

@@ -23,8 +23,11 @@ extension RecordAppender {
                 + "Retry in sequence order.")
     }
 
-    /// Records on every shard that `batches` were rejected because their topics are unknown. The shard that owns a
-    /// partition depends on the topic's ID, so it is not yet known which shard will need this information.
+    /// Records that `batches` were rejected because their topics are unknown, so that the broker does not accept a
+    /// producer's later batches out of order.
+    ///
+    /// Every shard stores the rejections, because any shard may later own the partitions. The owner depends on the
+    /// topic's ID, which is not known yet.
     package func recordRejections(of batches: [UnknownTopicBatch]) {
         for peer in peers {
             peer.runCoalesced { appender in

@@ -178,9 +178,9 @@ package enum OffsetLookup {
             lookupResult.error = replicaManager.missingPartitionResult(of: key).error
             return lookupResult
         }
-        // If the ListOffsets request comes from another replica, only the leader may serve it. Passing nil instead of
-        // `lookup.reader` enforces this rule. Otherwise the rule for Fetch requests would apply, which lets a follower
-        // serve a leader that is repairing its log.
+        // Only the leader may answer a ListOffsets request from another replica. For such a request, pass a nil reader,
+        // which makes `validateEpochAndRole` require the leader role. With the real reader, that method would also let
+        // a follower answer, because followers accept Fetch requests from a leader that is repairing its log.
         let rejection = partition.validateEpochAndRole(
             currentLeaderEpoch: lookup.currentLeaderEpoch,
             to: lookup.reader.isFollower ? nil : lookup.reader)

@@ -43,11 +43,12 @@ extension ReplicaFetcher {
             confirmation: own.map { .init(latency: $0.latency, reference: $0.reference) })
     }
 
-    /// A report of the latency of healthy replicas. This fetcher sends the report to the leader in its Fetch requests,
-    /// so that the leader can tell whether its own latency is too high.
+    /// The report that this fetcher adds to its Fetch requests if it suspects that the broker `leader` is slow, or nil
+    /// otherwise.
     ///
-    /// The report exists only if that leader is also a follower of partitions that this broker leads, and this broker
-    /// has found it to be slow there. Otherwise the value is nil.
+    /// The broker `leader` can also be a follower of other partitions, which the local broker leads. If it is a slow
+    /// follower of these partitions, the report tells it the latency of the healthy replicas. It can then compare that
+    /// value with its own latency.
     private var referenceLatencyReport: ReferenceLatencyReport? {
         let slow = context.node.slowReplicas.current.first { $0.location.broker == leader }
         return slow.map { ReferenceLatencyReport(latency: $0.reference) }

@@ -9,8 +9,9 @@ internal import Wire
 /// The field has two effects on the leader:
 ///
 /// - The leader retains its tombstones and transaction markers until the fetch offset reaches `end`.
-/// - The leader also returns uncommitted records below `end`, because these records may be damaged in the follower's
-///   log. In that case, the leader may be unable to commit the records until the follower has fetched them again.
+/// - The leader returns the records below `end` even if they are not committed yet. Waiting for the commit could take
+///   forever: if the follower's copy of these records is damaged, the leader may be unable to commit them until the
+///   follower has fetched them again.
 package struct LogCopyField: Sendable {
     /// The tag number of this tagged field in a Fetch request. The field contains the follower's broker ID (int32),
     /// followed by the offset up to which the follower copies the leader's log (int64).

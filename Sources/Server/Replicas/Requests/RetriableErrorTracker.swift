@@ -59,8 +59,9 @@ struct RetriableErrorTracker {
     /// The maximum number of entries in each of the dictionaries `current` and `previous`. An entry holds the last
     /// rejected batch of one producer on one partition.
     ///
-    /// When `current` is full, it replaces `previous`. An entry is therefore evicted only after at least this many
-    /// other batches have been rejected. The tracker then forgets that the producer had a rejected batch.
+    /// New entries go into `current`. When `current` is full, the tracker discards the entries in `previous`, and moves
+    /// the entries of `current` there. An entry therefore survives at least `limit` further rejections before it is
+    /// evicted.
     static let limit = 10_000
 
     private var current: [Key: Rejection] = [:]
@@ -91,13 +92,13 @@ struct RetriableErrorTracker {
         return isSequenceGap ? earlier.reason : reason
     }
 
-    /// Returns true if the batch that the producer sent before `batch` was rejected and is still missing from the log.
-    /// The leader calls this method if the log has no state for the producer.
+    /// Returns true if the producer's previous batch was rejected and is certainly missing from the log. The leader
+    /// calls this method when it receives `batch` from a producer for which the log has no state.
     ///
-    /// Returns false if another leader may have appended the rejected batch in the meantime. In that case, the
-    /// producer's state may be missing only because it has expired.
+    /// The result is false if the rejection happened before this broker's current leadership began. The producer may
+    /// have retried the batch successfully with another leader, and the producer's state may have expired afterwards.
     ///
-    /// - Parameter epochStart: The offset at which this broker's leadership began.
+    /// - Parameter epochStart: The offset at which this broker's current leadership began.
     func followsMissingBatch(_ batch: Batch, _ key: Key, epochStart: Offset, now: Instant) -> Bool {
         rejection(before: batch, key, now: now).map { $0.logEnd >= epochStart } ?? false
     }

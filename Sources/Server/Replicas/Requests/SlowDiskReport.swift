@@ -15,9 +15,9 @@ package struct SlowDiskReport: Equatable {
     private static let fixedSize = 24
     private static let pathBytesMax = 512
 
-    /// The measurements that confirm that the follower's disk is slow. `latency` is the latency of that disk, and
-    /// `reference` is the latency of healthy replicas. The broker that sends this report is also the leader of other
-    /// partitions, and measures both values in those partitions.
+    /// The measurements that confirm that the reporting broker's disk is slow. The broker takes them in other
+    /// partitions, in which it is the leader. `latency` is the latency of the broker's own disk, and `reference` is the
+    /// latency of the healthy replicas of those partitions.
     struct Confirmation: Equatable {
         let latency: Duration
         let reference: Duration

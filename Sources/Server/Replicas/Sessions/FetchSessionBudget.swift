@@ -1,12 +1,12 @@
 private import Synchronization
 
-/// The node-wide count of fetch sessions and their partitions (decision 0081). Thread-safe.
+/// Counts the fetch sessions of the whole node, and the partitions in these sessions (decision 0081). Thread-safe.
 ///
-/// Followers and consumers are counted separately, so they cannot take each other's sessions. A client counts as a
-/// follower only if it sends a current broker epoch.
+/// Followers and consumers are counted separately, so that neither group can use up the other group's sessions. A
+/// client counts as a follower only if it sends a current broker epoch.
 ///
-/// Each event loop reports its own usage. If several loops open sessions at the same time, each loop can exceed a limit
-/// by one request.
+/// The limits are not strict. Each event loop first checks the totals, and reports its new usage afterwards. Several
+/// loops can pass the check at the same time, and each of them then accepts one request too many.
 package final class FetchSessionBudget: Sendable {
     /// The number of fetch sessions, and the number of partitions that these sessions cache. Followers and consumers
     /// each have a separate `Usage`.

@@ -18,9 +18,9 @@ enum FetchSessionLimits {
     /// The number of fetch session slots that this broker provides to followers, for each log directory of each
     /// registered broker.
     ///
-    /// A follower opens one session per log directory and event loop. By default, a broker has at most 8 event loops.
-    /// 64 slots are enough for a follower with 32 event loops, even if it has restarted and its 32 old sessions still
-    /// exist.
+    /// For each of its log directories, a follower opens one session per event loop. After a restart, the follower
+    /// briefly needs twice as many slots, because its old sessions still exist. 64 slots thus support followers with up
+    /// to 32 event loops, which is well above the default maximum of 8.
     static let followerSlotsPerDirectory = 64
     /// The length of the longest valid topic name.
     static let nameBytesMax = 249

@@ -135,8 +135,8 @@ extension RequestAuthorizer {
     func authorize(
         _ operation: AclOperation, topic name: Identifier, _ id: UUID, _ scope: RequestScope
     ) -> Bool {
-        // An empty name means that the topic is given by ID, but only in request versions that have topic IDs. In older
-        // versions, check the ACLs for the empty name as for any other topic name.
+        // In request versions that have topic IDs, an empty name means that the request identifies the topic by its ID.
+        // In older versions, an empty name has no special meaning, so it gets the normal ACL check.
         guard name.isEmpty, scope.identifiesTopicsByID else {
             return authorize(operation, .topic, name)
         }

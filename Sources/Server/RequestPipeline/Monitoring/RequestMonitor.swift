@@ -126,9 +126,10 @@ package final class RequestMonitor: Sendable {
         var failure = Failure(.api, "\(api)", origin: origin, cause: entry.code.name + detail)
         failure.host = PeerAddress.host(of: request.peer)
         failure.affectsApplications = affectsApplications
-        // For a failed Metadata request, also record the listener. Such failures do not count as an outage while the
-        // listener still serves other clients. The failure rate alone would be misleading: healthy clients rarely
-        // request metadata, so one failing client can send most of the Metadata requests.
+        // For a failed Metadata request, also record the listener, so that the health check can see whether that
+        // listener still serves other clients. If it does, the failure does not count as an outage. The share of failed
+        // Metadata requests cannot show an outage: healthy clients rarely request metadata, so one failing client can
+        // send most of these requests.
         if api == .metadata { failure.listener = request.listener }
         return failure
     }
@@ -186,8 +187,9 @@ package final class RequestMonitor: Sendable {
         fields.append("client", request.header.clientID ?? "")
         fields.append("peer", request.peer)
         if let cause = cause() { fields.append("cause", cause) }
-        // The logger has a separate rate limit for each value of `peer`. Pass only the API and the error as that value.
-        // The resource is omitted, because one fault often affects many partitions.
+        // The logger uses the `peer` argument as the key of its rate limit. Build that key from the API and the error
+        // only. If the key included `key.resource`, one fault that affects many partitions would log a warning for each
+        // partition.
         log.write(.warn, event, peer: "\(key.api) \(key.error)", fields)
     }
 

@@ -8,13 +8,13 @@ internal import Synchronization
 /// readable.
 ///
 /// The reserve consists of `stepCount` equal parts, called *steps*. When an essential write runs out of space, the file
-/// shrinks by one step. Each kind of essential write (`Purpose`) must leave a part of the reserve for the more
-/// important kinds. All other appends are blocked on that disk until the reserve has been restored.
+/// shrinks by one step. From then on, the disk accepts no ordinary appends until the reserve is back at its full size.
+/// Less important kinds of essential writes may use only a part of the reserve (see `Purpose`).
 ///
-/// If the file system has a fixed number of inodes, each step also holds one inode in the form of an empty file.
+/// If the file system has a fixed number of inodes, each step also reserves one inode by keeping an empty file.
 ///
-/// A second file reserves space for the batches that the logs still hold in memory (the logs' *tails*). Only the writes
-/// of these batches and the replay of the journal may use that space.
+/// A second file reserves space for the batches that the logs still hold in memory (the logs' *tails*). That space is
+/// only for writing these batches and for replaying the journal.
 public final class DiskReserve: Sendable {
     /// The kinds of writes that may use the reserved disk space when the disk is full, from the least to the most
     /// important.
@@ -53,7 +53,8 @@ public final class DiskReserve: Sendable {
     /// The full size of the disk reserve in bytes. Releasing reserved space does not change this value.
     public let size: Int64
     /// The memory budget for record batches that this directory's logs have not written to their segment files yet. The
-    /// disk space for writing these batches later is reserved by a separate placeholder file.
+    /// budget has its own file that reserves disk space, so that these batches can still be written when the disk is
+    /// full.
     public let tails: TailBudget
     private let path: String
     private let reservesInodes: Bool
@@ -64,10 +65,11 @@ public final class DiskReserve: Sendable {
     /// Called before reserved space is released, so that the owner can stop ordinary writes from using that space.
     private let releasing: @Sendable () -> Void
 
-    /// Computes how much disk space to reserve, but allocates no space yet. If the previous broker process has left a
-    /// file with reserved space, this instance reuses that file.
+    /// Computes the size of the reserve, but allocates no disk space yet. If the previous broker process has left its
+    /// reserve file in `directory`, this instance reuses that file.
     ///
-    /// - Parameter tailBytesMax: The maximum total size of the batches that the directory's logs may hold in memory.
+    /// - Parameter tailBytesMax: The maximum total size of the batches that the directory's logs keep in memory before
+    ///   writing them. A second file reserves the disk space for writing these batches.
     public init(
         in directory: String, tailBytesMax: Int = 0, on fileSystem: any FileSystem,
         releasing: @escaping @Sendable () -> Void
@@ -120,9 +122,9 @@ public final class DiskReserve: Sendable {
 
     /// Returns true if writes for `purpose` may proceed on a full disk.
     ///
-    /// On a full disk, the broker frees its reserved disk space in steps. Each purpose may use only a certain number of
-    /// these steps. Once the broker has freed more steps, the result is false, because that space is meant for more
-    /// important writes.
+    /// On a full disk, the broker gradually releases its reserved disk space. Each kind of write may use only a certain
+    /// share of the reserve. For example, offset commits may use half. Once the broker has released more than that
+    /// share, the result is false, so that the rest remains for more important writes.
     public func admits(_ purpose: Purpose) -> Bool {
         heldSteps.withLock { $0 >= purpose.keptSteps }
     }
@@ -166,11 +168,11 @@ public final class DiskReserve: Sendable {
         }
     }
 
-    /// Releases up to a quarter of the reserved disk space before the logs are opened, because opening a log writes
-    /// files. Blocks on disk I/O.
+    /// Releases some of the reserved disk space before the logs are opened, because opening a log writes files. Blocks
+    /// on disk I/O.
     ///
-    /// The method stops early once the disk has enough free bytes and free inodes. For both, the threshold is a quarter
-    /// of the full reserve.
+    /// The method releases at most a quarter of the reserve. It stops earlier if the disk already has as many free
+    /// bytes and free inodes as a quarter of the reserve contains.
     public func releaseForOpeningLogs() throws(FileError) {
         let (steps, directory) = (Self.stepCount / 4, PathName.parent(of: path))
         for _ in 0..<steps {

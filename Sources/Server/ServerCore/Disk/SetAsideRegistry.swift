@@ -24,9 +24,9 @@ public final class SetAsideRegistry: Sendable {
     /// The descriptions of each replica's corrupt records whose repair has failed.
     private let corrupt = Mutex<[PartitionKey: [String]]>([:])
     private let changes = Atomic<Int>(0)
-    /// For each online log directory, the number of `requestScan` calls that the directory's latest scan has covered. A
-    /// scan lists the records that were removed from the logs but kept on disk (set aside). If the number is below
-    /// `changeCount`, the directory needs another scan.
+    /// For each online log directory, the value that `changeCount` had when the directory's last completed scan began.
+    /// If `changeCount` has increased since then, the directory must be scanned again. A scan lists the directory's
+    /// set-aside records, which were removed from the logs but kept on disk.
     private let scannedChanges = Mutex<[String: Int]>([:])
     private let held = Mutex<Bool?>(nil)
 
@@ -37,19 +37,23 @@ public final class SetAsideRegistry: Sendable {
     /// False if the operator has chosen to delete records instead of setting them aside.
     public var isEnabled: Bool { retention != .zero }
 
-    /// True if deletions on this broker are suspended after a quorum recovery, or nil until the node has published
-    /// metadata. This is a copy of `ShardContext.isDeletionHeld` that background threads can read.
+    /// True if this broker must delete no data because an operator has not yet confirmed a recovery of the controller
+    /// quorum. The value is nil until the node has published metadata.
+    ///
+    /// This property is a copy of `ShardContext.isDeletionHeld` that background threads can read.
     public var isDeletionHeld: Bool? {
         get { held.withLock { $0 } }
         set { held.withLock { $0 = newValue } }
     }
 
-    /// Returns true if a set-aside entry (a saved copy of records that were removed from a log) has expired and must be
-    /// deleted. No entry expires while deletions on this broker are suspended, or before the broker has loaded its
-    /// metadata.
+    /// Returns true if `entry` has expired and must be deleted. An entry is a saved copy of records that were removed
+    /// from a log.
     ///
-    /// - Parameter isDiskLow: True if the disk is low on space. An entry then expires early if no data was lost when
-    ///   its records were removed from the log.
+    /// The result is always false until the broker has loaded its metadata. It is also false while a quorum recovery
+    /// has suspended the deletion of records on this broker.
+    ///
+    /// - Parameter isDiskLow: True if the disk is low on space. In that case, entries that are kept only for diagnosis
+    ///   (`.noLoss`) expire immediately.
     public func isExpired(_ entry: SetAsideEntry, now: Timestamp, isDiskLow: Bool = false) -> Bool {
         guard isDeletionHeld == false else { return false }
         return entry.isExpired(after: retention, now: now) || isDiskLow && entry.impact == .noLoss
@@ -61,11 +65,12 @@ public final class SetAsideRegistry: Sendable {
     /// Requests a scan of the log directories, after an entry was completed or a log was renamed as a stray log.
     public func requestScan() { changes.add(1, ordering: .acquiringAndReleasing) }
 
-    /// Records that a scan of a log directory's set-aside store has completed. That store keeps records that were
-    /// removed from the logs.
+    /// Updates the scan status of a log directory's set-aside store, which keeps records that were removed from the
+    /// logs.
     ///
-    /// - Parameter changeCount: The number of times that `requestScan` had been called when the scan began. Pass a
-    ///   negative value if the directory has not been scanned yet. Pass nil if the directory needs no further scans.
+    /// - Parameter changeCount: After a completed scan, the value that the property `changeCount` had when the scan
+    ///   began. A negative value marks the directory as not scanned yet. Nil marks the directory as needing no further
+    ///   scans.
     public func recordScan(of directory: String, upTo changeCount: Int?) {
         scannedChanges.withLock { $0[directory] = changeCount }
     }
@@ -118,23 +123,22 @@ public final class SetAsideRegistry: Sendable {
             .sorted { $0.entry.id < $1.entry.id }
     }
 
-    /// A text summary of the set-aside store, which keeps records that were removed from the logs
-    /// (docs/design/replication.md). The health checks read this summary.
+    /// A text summary for the health checks. It describes the set-aside store, which keeps records that were removed
+    /// from the logs (docs/design/replication.md).
     ///
     /// The summary has one line for each kind of data loss (`SetAsideImpact`) that occurs in the store. A line has four
     /// tab-separated fields:
     ///
     /// 1. A label for the kind of loss.
-    /// 2. The number of entries in the store that have this kind of loss.
+    /// 2. The number of the store's entries of this kind.
     /// 3. The size of these entries in bytes.
-    /// 4. Descriptions of the oldest entries, separated by a comma and a space. Each description starts with the
-    /// entry's partition and a space.
+    /// 4. Descriptions of the oldest entries, joined by `", "`. Each starts with the partition name and a space.
     ///
-    /// The summary can also have lines with these labels:
+    /// Lines with three further labels use the same format:
     ///
-    /// - `missing` and `corrupt`: These lines describe damaged records that have not been repaired.
-    /// - `unconfirmed`: Deletions on this broker are suspended after a quorum recovery. The second field is the number
-    ///   of log directories whose set-aside store still has to be scanned.
+    /// - `missing` and `corrupt` report damaged records that have not been repaired.
+    /// - `unconfirmed` reports that this broker deletes no data until an operator confirms a recovery of the controller
+    ///   quorum. Field 2 counts the log directories whose set-aside store has not been scanned yet.
     public var summary: String {
         // Count the pending scans before reading the entries. In the opposite order, a scan could finish between the
         // two reads, and the summary would show an incomplete list of entries together with no pending scan.

@@ -24,8 +24,9 @@ public final class DynamicBrokerConfig: Sendable {
         /// The substituted text of each value in `configs` that has a variable.
         var resolved: [String: String] = [:]
         var listeners: ListenerSettings
-        /// The TLS and SASL settings whose values have changed since startup, with their new values. A value changes if
-        /// `server.properties` reads it from a separate secret file, and that file is updated.
+        /// The TLS and SASL settings whose values have changed since startup, with their new values. A setting in
+        /// `server.properties` can refer to a separate file that contains a secret. Updating that file changes the
+        /// setting's value.
         var renewedSecrets: [String: String] = [:]
     }
 

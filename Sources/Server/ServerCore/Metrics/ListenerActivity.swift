@@ -2,9 +2,11 @@ internal import Health
 internal import Model
 package import Wire
 
-/// The counts of client connections and requests for one listener on one event loop. The health checks compare the
-/// numbers of failures with these counts. The loop reports the counts once a second, so that counting a request needs
-/// no lock.
+/// Counts the client connections and requests of one listener on one event loop. The health checks use these totals to
+/// compute the share of connections and requests that fail.
+///
+/// The counters are local to the loop, so counting needs no lock. The loop passes the counts to the
+/// `SustainedFailureTracker` once a second.
 package final class ListenerActivity {
     /// The size of the table of request counts, which is indexed by API key. All of Kafka's API keys are below this
     /// value.

@@ -2,11 +2,11 @@ public import Metadata
 public import Model
 internal import Ports
 
-/// The limits that keep a leader from accepting records that a broker with less memory could not replicate
-/// (docs/design/requests.md).
+/// A check that limits a leader's batch sizes and its number of producer IDs, so that followers with less memory can
+/// still replicate its records (docs/design/requests.md). Each shard has one instance.
 ///
-/// A follower cannot reject a batch, and the leader cannot measure the follower's memory. The leader therefore applies
-/// the limits of the registered broker with the least memory. Each shard has one instance.
+/// The leader must enforce these limits, because a follower cannot reject a batch. The leader cannot measure a
+/// follower's memory, so it uses the smallest memory limit that any broker has registered.
 public struct FollowerMemoryCheck {
     /// How long a count of the shard's producers is reused. Counting visits every partition.
     private static let recountInterval = Duration.seconds(1)

@@ -232,9 +232,11 @@ extension NodeHealth {
         state.withLock { $0.ownAddressFailure = failure }
     }
 
-    /// The reason why this broker's advertised address appears to be wrong, or nil. The value is always nil once a
-    /// client has reached the broker, because a broker's failure to connect to the address then means nothing. For
-    /// example, a broker in a container may be unable to reach an address that works for clients on the host.
+    /// The reason why this broker's advertised address appears to be wrong, or nil.
+    ///
+    /// The evidence is that this broker or the other brokers cannot connect to the address. However, the address may
+    /// still work for clients, for example if the brokers run in containers and the clients run on the host. The value
+    /// is therefore always nil once a client has reached this broker.
     package var advertisedAddressFailure: String? {
         state.withLock { state in
             guard !state.hasServedClient else { return nil }

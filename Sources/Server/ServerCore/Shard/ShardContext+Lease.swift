@@ -9,16 +9,15 @@ extension ShardContext {
     private static let leaseWaitMax = Duration.seconds(1)
     private static let leasePollInterval = Duration.milliseconds(20)
 
-    /// Waits until the broker knows that its lease was valid at the time of this call, and then calls `body` with true.
-    /// The lease is the period in which the broker can assume that the controller has not replaced it as a leader.
-    /// Heartbeats to the controller renew the lease. Calls `body` with false if the wait times out or `isCancelled`
-    /// returns true.
+    /// Waits for proof that the broker held its lease at the time of this call, and then calls `body` with true. Calls
+    /// `body` with false if the wait times out or `isCancelled` returns true.
     ///
-    /// The lease may have expired again by the time `body` runs. That is safe, because only the time of this call
-    /// matters. If a heartbeat is sent after this call and succeeds, the broker was unfenced at the time of the call,
-    /// even if the response arrives late. Raft's ReadIndex uses the same argument.
+    /// While the broker holds its lease, it can assume that the controller has not replaced it as a partition leader.
+    /// Heartbeats to the controller renew the lease. A successful heartbeat that was sent after this call proves that
+    /// the broker was unfenced at the time of the call. The proof holds even if the response arrives so late that the
+    /// lease has expired again when `body` runs. Raft's ReadIndex uses the same argument.
     ///
-    /// The timeout is longer while the controller responds slowly, and while the active controller changes.
+    /// The timeout is extended while the controller responds slowly, and during a controller failover.
     public func whenLeased(
         unless isCancelled: @escaping () -> Bool, _ body: @escaping (_ isLeased: Bool) -> Void
     ) {

@@ -48,8 +48,8 @@ final class BucketOwnership: Sendable {
         state.withLock { if case .owned(let owner, _) = $0 { owner } else { nil } }
     }
 
-    /// The reason why this broker's cluster does not own the key prefix in the bucket, according to the latest
-    /// ownership check. The value is nil if that check has found no such reason.
+    /// The reason why the latest ownership check has denied this broker's cluster the use of its path in the tiered
+    /// storage bucket. The value is nil if the check has succeeded, or if the owner is not known yet.
     var denial: (reason: BucketOwner.Denial, failure: RemoteLogFailure)? {
         state.withLock {
             guard case .denied(_, let reason, let failure) = $0 else { return nil }
@@ -57,16 +57,15 @@ final class BucketOwnership: Sendable {
         }
     }
 
-    /// Returns the current owner of the bucket's key prefix if this broker may try to take over the prefix
+    /// Returns the owner record of the bucket's key prefix if this broker is allowed to try to replace that record
     /// automatically. Otherwise returns nil.
     ///
-    /// The bucket stores a record that names the owner. An automatic takeover is possible only if that record contains
-    /// the cluster ID and an ownership token of this broker's cluster.
-    ///
-    /// A broker has to take over the prefix from its own cluster in two cases:
+    /// The owner record is stored in the bucket, and names the cluster that owns the prefix. An automatic replacement
+    /// is allowed only if the record has the cluster ID and an ownership token of this broker's cluster. Although such
+    /// a record already names the right cluster, the broker has to replace it in two cases:
     ///
     /// - The record does not list this broker's address.
-    /// - This broker cannot prove that it belongs to the original cluster and not to a clone.
+    /// - The broker cannot prove that its cluster is the original cluster and not a clone.
     func claimableOwner(in context: ShardContext) -> BucketOwner? {
         guard context.takesOverAutomatically else { return nil }
         let owner: BucketOwner? = state.withLock {
@@ -80,8 +79,11 @@ final class BucketOwnership: Sendable {
         return denial == nil ? owner : nil
     }
 
-    /// Returns a failure to report if the bucket names this broker's cluster as its owner, but an operator must still
-    /// confirm that the cluster is the original cluster and not a clone. Otherwise returns nil.
+    /// Returns an `unconfirmedOwner` failure while the broker waits for an operator to confirm that its cluster owns
+    /// the bucket. Returns nil otherwise.
+    ///
+    /// The confirmation is needed when the bucket names this cluster as its owner, but the brokers may be running on
+    /// copies of the real owner's disks.
     func unconfirmedFailure(in context: ShardContext) -> RemoteLogFailure? {
         guard !context.takesOverAutomatically,
             state.withLock({ if case .owned(_, false) = $0 { true } else { false } })
@@ -99,12 +101,12 @@ final class BucketOwnership: Sendable {
         state.withLock { if case .owned(_, let isConfirmed) = $0 { isConfirmed } else { false } }
     }
 
-    /// Returns a copy of `owner` with updated information about the brokers. `owner` is the object in the bucket that
-    /// names the cluster that owns the bucket.
+    /// Returns a copy of `owner` with an updated list of this cluster's brokers. `owner` is the object in the bucket
+    /// that records which cluster owns the bucket.
     ///
-    /// The copy lists this broker's location (machine and directory) and the incarnation IDs of all registered brokers.
-    /// A broker that later finds its own location or incarnation ID in the object knows that it belongs to the owning
-    /// cluster, and not to a clone of that cluster.
+    /// The method adds this broker's location (machine and directory), and stores the incarnation IDs of all registered
+    /// brokers. These values distinguish the owning cluster from a clone of it, because the brokers of a clone have
+    /// different locations and incarnation IDs.
     func confirmingBrokers(in owner: BucketOwner, _ context: ShardContext) -> BucketOwner {
         var next = owner
         let registered = context.image.allBrokers.map { ($0.id, $0.incarnationID.description) }
@@ -113,12 +115,13 @@ final class BucketOwnership: Sendable {
         return next
     }
 
-    /// Checks that this broker's cluster owns the key prefix in the bucket. The method reads the bucket's owner object,
-    /// which names the owning cluster. `completion` runs on the loop of `context`, and receives nil if this broker may
-    /// change the bucket.
+    /// Checks that this broker's cluster owns its configured location in the bucket (the key prefix). An *owner object*
+    /// at that location names the owning cluster. `completion` runs on the loop of `context`, and receives nil if this
+    /// broker may change the bucket.
     ///
-    /// - Parameter mayClaim: True to claim the prefix by creating the owner object if that object is missing. If this
-    ///   cluster has uploaded segments before, it claims the prefix only if it finds its segments in the bucket.
+    /// - Parameter mayClaim: True to create the owner object if it is missing, which makes this cluster the owner. If
+    ///   this cluster has uploaded segments before, the method first checks that it can find such segments at that
+    ///   location.
     func confirm(
         mayClaim: Bool = true, in context: ShardContext, _ completion: @escaping Completion
     ) {
@@ -254,8 +257,8 @@ extension ShardContext {
         brokerSettings.flag(BucketOwner.automaticTakeOverConfigName)
     }
 
-    /// The random tokens that prove that this cluster owns the bucket, oldest first. The tokens are read only from the
-    /// cluster metadata. Unlike `brokerSettings`, this property does not read `server.properties`.
+    /// The random tokens that prove that this cluster owns the bucket, oldest first. The tokens are a cluster-wide
+    /// dynamic broker config. A value in `server.properties` is ignored.
     var ownerTokens: [String] {
         (image.config(BucketOwner.tokensConfigName, of: ConfigResource(.broker, "")) ?? "")
             .split(separator: ",").map(String.init)

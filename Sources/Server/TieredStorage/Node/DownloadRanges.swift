@@ -1,7 +1,7 @@
 /// The byte ranges in which a remote segment is downloaded and cached (docs/design/tiered-storage.md).
 ///
-/// The size of a range is the smallest size times a power of two, and a range starts at a multiple of its size. A
-/// position therefore lies in only a few possible ranges.
+/// Ranges have a few fixed sizes, and each size is twice the previous size, for example 1, 2 and 4 MiB. A range always
+/// starts at a multiple of its size. Each byte of the segment therefore lies in exactly one range of each size.
 struct DownloadRanges: Hashable {
     /// The possible sizes of a download range in bytes, in descending order. The list is never empty.
     private let sizes: [Int]
@@ -32,8 +32,8 @@ struct DownloadRanges: Hashable {
         sizes.map { range(containing: position, size: $0) }
     }
 
-    /// Returns one byte range for each size in which the segment can be downloaded (`sizes`). Each range starts at
-    /// `position`, and ends where the download of that size that contains `position` would end.
+    /// Returns the same byte ranges as `ranges(containing:)`, but without the bytes before `position`. The result is
+    /// empty if `position` is at or beyond the end of the segment.
     func ends(from position: Int) -> [Range<Int>] {
         guard position < segmentSize else { return [] }
         return ranges(containing: position).map { position..<$0.upperBound }

@@ -163,9 +163,9 @@ final class RemoteReadCache: Sendable {
     let bytesMax: Int
     /// The preferred size in bytes of a block. A block is the largest download that a cache miss can start.
     let blockBytes: Int
-    /// The pool of the buffers that hold downloaded records. The pool's limits assume the default cache size.
-    /// `buffersMax` is large enough for a full cache, and `freeBuffersMax` is large enough for the buffers that one
-    /// eviction frees.
+    /// The pool of the buffers that hold downloaded records. The pool's two limits are sized for a cache of the default
+    /// size. `buffersMax` allows enough buffers to fill that cache. `freeBuffersMax` lets the pool keep all buffers
+    /// that one eviction from the cache releases.
     let piecePool = BufferPool(buffersMax: 640, freeBuffersMax: 64)
     private let queuedLoadsMax: Int
     private let gauge: Gauge
@@ -197,11 +197,11 @@ final class RemoteReadCache: Sendable {
     /// The number of bytes that a fetch may download before it has delivered any records.
     var initialDownloadBytes: Int { max(blockBytes / 8, downloadBytesMin) }
 
-    /// Returns the number of bytes to download ahead of a reader that has read `sequentialBytes` without a seek.
+    /// Returns the number of bytes to prefetch for a consumer that has read `sequentialBytes` bytes without a seek.
     ///
-    /// The result is at most a fifth of `sequentialBytes`, which limits the wasted downloads if the reader stops. In
-    /// addition, the result and the unread bytes in the cache together may fill at most half of the cache. Over time,
-    /// concurrent readers get equal shares of that half.
+    /// The result is at most a fifth of `sequentialBytes`, so that little is wasted if the consumer stops. Prefetching
+    /// also stops when half of the cache holds data that no consumer has read yet. Over time, concurrent consumers get
+    /// equal shares of that half.
     func readAheadBytes(after sequentialBytes: Int, now: Instant) -> Int {
         min(
             sequentialBytes / Self.deliveredBytesPerUnreadByte,

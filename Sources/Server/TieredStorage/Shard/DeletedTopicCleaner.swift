@@ -7,13 +7,12 @@ internal import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// Deletes the remote segments of topics that were deleted and can no longer be undeleted
-/// (docs/design/tiered-storage.md). Any broker can delete the segments, so the cleanup does not depend on the topic's
-/// former leaders.
+/// Deletes the remote segments of a deleted topic once the topic's deletion is permanent
+/// (docs/design/tiered-storage.md). Any broker can do this cleanup, not only the topic's former leaders.
 ///
-/// A broker deletes the segments only if it has seen the topic's deletion, or if `DeletedTieredTopics` lists the
-/// topic's ID. It is not enough that the topic is missing from the cluster metadata, because that metadata may be
-/// incomplete.
+/// A topic that is missing from the cluster metadata may still exist, because the metadata may be incomplete. A broker
+/// therefore needs proof of the deletion: either the broker has seen the deletion itself, or the topic's ID is in the
+/// cluster-wide list of deleted topics (`DeletedTieredTopics`).
 final class DeletedTopicCleaner {
     /// The number of task intervals that a broker waits for each live broker with a lower ID. The broker with the
     /// lowest ID therefore deletes the segments, and the other brokers take over only if segments remain.

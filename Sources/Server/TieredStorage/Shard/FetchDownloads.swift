@@ -1,18 +1,18 @@
 internal import Model
 
-/// The number of bytes that consumers have recently read from tiered storage, in those partitions of a topic where they
-/// have reached the end of the remote records.
+/// Counts the bytes that consumers have read from a topic's recently finished partitions. A consumer has *finished* a
+/// partition when it has reached the end of the records in tiered storage.
 ///
-/// Each fetch has a limit on the bytes that it may download from tiered storage. The limit grows with the bytes already
-/// read from the partitions that the fetch is still reading remotely. The limit would therefore drop whenever a
-/// consumer finishes a partition, and a fast consumer of many small partitions would stay at the initial limit. To
-/// prevent this, the bytes of finished partitions count toward the limit for a short time longer.
+/// The more bytes a consumer has read from its unfinished partitions, the more its next fetch may download from tiered
+/// storage. The bytes of a finished partition also raise this download limit for a short time. Otherwise the limit
+/// would drop after each finished partition, and a fast consumer of many small partitions would stay at the initial
+/// limit.
 struct FinishedReads {
-    /// How long the byte count stays valid after the latest call of `add`. While the count is valid, fetches of the
-    /// topic may download more from tiered storage.
+    /// How long the bytes that were read from finished partitions raise the topic's limit for downloads from tiered
+    /// storage. Each call of `add` restarts this time.
     ///
-    /// The time is short, because the higher download limit applies to all consumers of the topic. The broker does not
-    /// know which consumer has read the counted bytes.
+    /// The broker does not know which consumer has read the bytes, so it raises the limit for all consumers of the
+    /// topic. A short lifetime limits this side effect.
     private static let lifetime = Duration.seconds(2)
 
     private var bytes = 0
@@ -25,13 +25,13 @@ struct FinishedReads {
     }
 }
 
-/// The downloads from tiered storage that one Fetch request needs on one shard (docs/design/tiered-storage.md). The
-/// fetch reads remote records only from the cache. If a read needs records that are not cached, it adds a download to
-/// this object. After the last read, this object starts as many downloads as the fetch's budget allows.
+/// Collects the downloads from tiered storage that one Fetch request needs on one shard
+/// (docs/design/tiered-storage.md). A fetch reads remote records only from the cache. Each cache miss adds a download
+/// to this object. When the fetch has tried all its partitions, this object starts the downloads.
 ///
-/// The *budget* limits the bytes that are downloaded but not yet delivered to the consumer, over all partitions of the
-/// fetch. The budget is a small initial amount plus a fixed fraction of the bytes that were already delivered from
-/// these partitions. One download may exceed the budget, so that a fetch always makes progress.
+/// A *budget* limits how many bytes the downloads may be ahead of the consumer, summed over all partitions of the
+/// fetch. The budget starts small, and grows in proportion to the bytes that the consumer has received. One download is
+/// allowed to exceed the budget, so that the fetch always makes progress.
 final class FetchDownloads {
     /// A cache miss: a remote read for which the cache lacks all or part of the first record batch.
     struct Miss {
@@ -52,12 +52,11 @@ final class FetchDownloads {
     /// True if at least one remote read of this fetch has returned records, or will be retried after a download or a
     /// delay.
     var isProgressing = false
-    /// The number of bytes that consumers have recently read from finished partitions. A partition is finished when a
-    /// consumer has reached the end of its remote records. `FinishedReads` counts these bytes per topic, and this value
-    /// is the highest count among the topics of this fetch.
+    /// The number of bytes that consumers have recently read from partitions whose remote records they have read to the
+    /// end. The bytes are counted per topic, and this value is the highest count among the topics of this fetch.
     ///
-    /// A higher value allows this fetch to download more bytes. Without this value, a fast consumer of many small
-    /// partitions would be held to `initialBudget`.
+    /// This value raises the download limit of the fetch. A fast consumer of many small partitions reads only a few
+    /// bytes from each partition, so its limit would otherwise stay near `initialBudget`.
     var finishedBytes = 0
     private let initialBudget: Int
     private var deliveredBytes = 0
@@ -81,10 +80,10 @@ final class FetchDownloads {
         var credit = budget - unreadBytes
         var postponed: [Miss] = []
         for miss in misses.filter({ !$0.isStarted }) + misses.filter(\.isStarted) {
-            // `budget` limits the bytes that have been downloaded for this fetch but not read yet. Start to download a
-            // new record batch only while at least half of the budget is left. The other half is reserved for
-            // completing the batches that are already partly cached. Otherwise incomplete batches could use up the
-            // budget, and could then be completed only one at a time.
+            // `budget` limits the bytes that this fetch has downloaded but not read yet, and `credit` is the unused
+            // part of the budget. A partly downloaded record batch may use any remaining credit. Starting another batch
+            // requires half of the budget to be unused. Without this rule, partly downloaded batches could fill the
+            // whole budget, and the fetch would have to finish them one at a time.
             guard credit >= (miss.isStarted ? 1 : budget / 2) else {
                 postponed.append(miss)
                 continue

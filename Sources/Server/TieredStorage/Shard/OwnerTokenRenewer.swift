@@ -8,17 +8,17 @@ internal import ServerCore
 internal import Telemetry
 
 /// The periodic task that checks that this cluster owns its key prefix in the bucket (docs/design/tiered-storage.md).
-/// The task also renews the random token that proves the ownership. Confined to the event loop of the first shard.
+/// Confined to the event loop of the first shard.
 ///
-/// A renewal takes two runs of the task. The first run adds a new token to the cluster metadata, so that the other
-/// brokers receive the token. The second run writes the token to the bucket.
+/// The cluster proves its ownership with a random token, which this task renews. One run of the task adds a new token
+/// to the cluster metadata, so that all brokers receive it. The next run writes the token to the bucket.
 ///
-/// A clone is a cluster that runs on copies of the original cluster's disks. A clone must never lock the running
-/// original out of the bucket. A broker therefore renews the token only if the bucket lists that broker as a member of
-/// the original cluster. A listed broker adds the other brokers of its cluster to the list.
+/// Someone may start a second cluster on copies of this cluster's disks. If that clone renewed the token, it would lock
+/// the original cluster out of the bucket. To prevent this, the bucket stores a list of the original cluster's brokers:
 ///
-/// A broker that is not listed can only ask to take over the prefix. It stores that request in the bucket, and any
-/// listed broker that is running rejects the request.
+/// - A broker on the list renews the token, and adds the other brokers of its cluster to the list.
+/// - A broker that is not on the list cannot renew the token. It can only write a request to the bucket, asking to
+///   become the owner of the prefix. If any broker on the list is running, that broker rejects the request.
 final class OwnerTokenRenewer {
     /// A new random token with which the cluster proves that it owns its key prefix in the bucket. The token has been
     /// added to the cluster metadata, but has not been written to the bucket yet.
@@ -27,24 +27,22 @@ final class OwnerTokenRenewer {
         /// The offset that the broker had reached in the metadata log just before it added this ownership token to the
         /// cluster metadata.
         let offset: Offset
-        /// The contents of the owner object at the time when the broker issued `token`. The owner object is the object
-        /// in the bucket that names the cluster that owns the key prefix.
+        /// The ownership information that the bucket held for the key prefix when the broker issued `token`.
         let owner: BucketOwner
     }
 
-    /// The number of runs that this periodic task skips for each active broker with a lower ID, before it renews the
-    /// token that proves ownership of the bucket's key prefix. Because each broker has a different delay, usually only
-    /// one broker renews the token.
+    /// The delay that staggers the brokers' renewals of the bucket's ownership token, so that usually only one broker
+    /// renews the token. The unit is one run of this periodic task. The active broker with the lowest ID has no delay,
+    /// the next broker waits for `runsPerRank` runs, the third broker waits twice as long, and so on.
     private static let runsPerRank = 3
 
     private let service: RemoteLogService
     private let context: ShardContext
-    /// The metadata offset at which this broker last saw a topic's configs change. Until the first change, the value is
-    /// the metadata offset at the broker's startup.
+    /// The metadata offset of the most recent event that requires a new ownership token. There are two such events: the
+    /// startup of this broker, and a change of any topic's configs.
     ///
-    /// The cluster proves that it owns its remote segments with a random token that it stores in the bucket. The
-    /// cluster must renew that token after a broker has started or a topic's configs have changed. A token that was
-    /// issued before this offset is therefore due for renewal.
+    /// The ownership token is a random value in the bucket, with which the cluster proves that it owns its remote
+    /// segments. If the token was issued at a lower metadata offset than this value, the cluster must renew the token.
     private var changeOffset: Offset?
     /// The new token that the next run of this task writes to the bucket, or nil if no renewal is in progress. The
     /// token proves that this cluster owns its key prefix in the bucket.
@@ -63,11 +61,12 @@ final class OwnerTokenRenewer {
         if changeOffset == nil || delta.configs.elements.contains(where: { $0.kind == .topic }) {
             changeOffset = context.image.position.lastOffset
         }
-        // An object in the bucket lists the broker processes of the cluster that owns the remote segments. A broker
-        // uses this list to prove that it belongs to that cluster and not to a clone.
+        // If a broker has restarted, update the owner object immediately. The owner object is stored in the bucket, and
+        // lists the incarnation IDs of this cluster's brokers. The brokers use that list to prove that their cluster
+        // owns the remote segments, and is not a clone of the owner.
         //
-        // Update the list as soon as a broker restarts. Otherwise a rolling restart onto other machines could replace
-        // all listed processes, and no broker could give that proof.
+        // Without the update, a rolling restart onto other machines could leave only outdated IDs in the list, and the
+        // proof would fail.
         let hasNewProcess = delta.brokers.elements.contains {
             delta.before.broker($0)?.incarnationID != context.image.broker($0)?.incarnationID
         }
@@ -82,8 +81,9 @@ final class OwnerTokenRenewer {
         // do not create that object yet. The first upload creates it.
         ownership.confirm(mayClaim: !service.metadata.partitions.isEmpty, in: context) {
             [self] failure in
-            // Try to become the owner of the key prefix only if the current owner was just read from the bucket. If
-            // that read has failed, the cached owner is outdated.
+            // `confirm` has just tried to read from the bucket which cluster owns the key prefix. Claim the prefix only
+            // if that read succeeded, because `ownership` otherwise holds an outdated owner. The failure
+            // `.foreignBucket` counts as a successful read.
             if renewsToken, failure == nil || failure?.cause == .foreignBucket,
                 let owner = ownership.claimableOwner(in: context)
             {
@@ -109,9 +109,9 @@ final class OwnerTokenRenewer {
     }
 
     private func advanceClaim(to owner: BucketOwner) {
-        // This broker is trying to make its cluster the owner of the key prefix in the bucket. Continue only while the
-        // controller is renewing this broker's lease, because this broker's list of registered brokers may otherwise be
-        // outdated.
+        // This broker is trying to make its cluster the owner of the key prefix in the bucket. That takeover needs an
+        // up-to-date list of the registered brokers. Stop if the controller is no longer renewing this broker's lease:
+        // the controller may be unreachable, so the list may be outdated.
         guard context.node.lease.isRenewing(at: context.loop.clock) else { return finish(nil) }
         let ownership = service.ownership
         var next = owner
@@ -140,9 +140,9 @@ final class OwnerTokenRenewer {
         service.ownership.replace(with: next, in: context, finish)
     }
 
-    /// True if this cluster can store the random tokens that prove its ownership of the bucket. The tokens are a list
-    /// in a cluster config. The value is false while any broker runs Apache Kafka, because Kafka cannot append values
-    /// to a config that it does not know.
+    /// True if this cluster can store the random tokens that prove its ownership of the bucket. The cluster stores a
+    /// token by appending it to a Martlet-specific cluster config. Apache Kafka cannot append to a config that it does
+    /// not know, so all brokers must run Martlet.
     private var canStoreTokens: Bool { context.image.allBrokers.allSatisfy { $0.isMartlet } }
 
     private func isDue(_ owner: BucketOwner) -> Bool {

@@ -226,8 +226,9 @@ package final class RemoteLogManager: RemoteLogAccess {
     }
 
     package func status(of partition: Partition) -> RemoteLogStatus? {
-        // Also report a status if the topic has tiered storage disabled but still has remote records. That happens if
-        // this cluster does not own the bucket, because the cluster then does not delete the remote records.
+        // A topic can still have remote records after tiered storage was disabled for it. This happens if this cluster
+        // is not the registered owner of the object store bucket, because only the owner deletes remote records. Return
+        // a status for such a topic too.
         let isHeld = partition.log.remoteStartOffset != nil && service.ownership.denial != nil
         guard partition.settings.tiering != nil || isHeld,
             partition.role == .leader || partition.isWaitingToLead

@@ -18,9 +18,11 @@ extension TieredPartition {
         partition.log.sealedSegments.map { LocalSegment($0.offsets, size: Int64($0.size)) }
     }
 
-    /// The retention limits for the remote segments. There are no limits if the topic is not tiered, because such a
-    /// topic may be compacted. There are also no limits while deletions are suspended after a quorum recovery, or if
-    /// this cluster does not own the bucket.
+    /// The retention limits for the remote segments. Retention is unlimited in these cases:
+    ///
+    /// - The topic is not tiered. It could be a compacted topic, whose old records must not expire.
+    /// - The broker has suspended the deletion of records after a quorum recovery.
+    /// - This cluster does not own the bucket.
     private var retention: RemoteRetention {
         guard partition.settings.tiering != nil, !context.isDeletionHeld, manager.ownsBucket else {
             return RemoteRetention(age: nil, bytes: nil)

@@ -19,10 +19,11 @@ extension TieredPartition {
     func applyLocalRetention() {
         guard let tiering = settingsForLocalRetention() else { return }
         do throws(LogError) {
-            // Durably mark the log as tiered before any segment is deleted. The mark tells recovery that older records
-            // may be in tiered storage, so recovery does not advance the log start offset to the first local segment.
-            // For this reason, a marked log must persist its log start offset when `retention.ms` or `retention.bytes`
-            // deletes local segments.
+            // Durably mark the log as tiered before any segment is deleted. Without the mark, log recovery would
+            // advance the log start offset to the first local segment, although tiered storage still has older records.
+            //
+            // With the mark, recovery relies on the stored log start offset. A marked log must therefore store its new
+            // log start offset whenever `retention.ms` or `retention.bytes` deletes local segments.
             if partition.log.isOnDisk { try partition.log.markTiered() }
             // This call deletes nothing, because no segment is below offset zero. The call only rolls the active
             // segment if that segment has expired.
@@ -53,10 +54,10 @@ extension TieredPartition {
 
     /// Reads `__remote_log_metadata` to its end, and then applies local retention with the topic's changed settings.
     ///
-    /// The read is necessary because one update of the cluster metadata can both disable and re-enable tiered storage.
-    /// While tiered storage was disabled, the leader may have announced in `__remote_log_metadata` that it will delete
-    /// the remote segments. The replica must see that announcement before it deletes its local copies
-    /// (docs/design/tiered-storage.md).
+    /// Tiered storage may have been disabled and enabled again without this replica noticing, because both changes can
+    /// arrive in one metadata update. In between, the leader may have announced in `__remote_log_metadata` that it will
+    /// delete the remote segments. The replica must see that announcement first. Otherwise it could delete the only
+    /// remaining copy of these segments (docs/design/tiered-storage.md).
     private func reloadMetadata(for tiering: TieringConfiguration) {
         guard reloading.mayStart(at: context.loop.now) else { return }
         reloading.isRunning = true

@@ -29,9 +29,11 @@ struct ScannedAborts {
 
     init(at offset: Offset) { offsets = offset..<offset }
 
-    /// Extends `offsets` by the range `next`, and stores the transactions in `added` whose abort markers are in `next`.
-    /// Does nothing if `next` does not start at the end of `offsets`, or if the number of transactions could exceed
-    /// `transactionsMax`.
+    /// Extends the cached offset range by `next`. Does nothing if `next` does not directly follow the cached range, or
+    /// if the cache and `added` together have more than `transactionsMax` transactions.
+    ///
+    /// - Parameter added: The aborted transactions to cache. Only the transactions whose abort markers lie in `next`
+    ///   are stored.
     mutating func extend(by next: Range<Offset>, _ added: [AbortedTransaction]) {
         guard next.lowerBound == offsets.upperBound,
             transactions.count + added.count <= Self.transactionsMax
@@ -84,9 +86,8 @@ extension TieredPartition {
         }
     }
 
-    /// Raises a fetch's download limit according to the bytes that the consumer has already read from this partition.
-    /// The limit (in `downloads`) restricts how many bytes the broker downloads from tiered storage ahead of the
-    /// consumer.
+    /// Adds the consumer's progress in this partition to `downloads`, which limits how many bytes a fetch downloads
+    /// from tiered storage in advance. The more bytes the consumer has already read, the higher that limit is.
     ///
     /// - Parameter offset: The offset at which the partition's next read starts.
     private func addReader(at offset: Offset, to downloads: FetchDownloads) {
@@ -214,9 +215,9 @@ extension TieredPartition {
         of positions: Range<Int>, from missingFrom: Int, in segment: CachedSegment,
         at offset: Offset
     ) -> FetchDownloads.Miss {
-        // Recompute how many downloaded bytes the reader has not read yet. Only the bytes from the reader's position up
-        // to `missingFrom` are still in the cache. The cache has evicted any other bytes that were downloaded for this
-        // reader.
+        // Update `unreadBytes`, the number of bytes that were downloaded for this reader and that it has not read yet.
+        // The cache may have evicted some of these bytes, so count only the bytes from the reader's position up to the
+        // first byte that is not in the cache (`missingFrom`).
         let cachedBytes = max(missingFrom - (cursors[offset]?.position ?? missingFrom), 0)
         cursors[offset]?.unreadBytes = cachedBytes
         return FetchDownloads.Miss(isStarted: cachedBytes > 0) { [self] preferredBytes in

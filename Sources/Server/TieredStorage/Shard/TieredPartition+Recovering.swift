@@ -144,8 +144,9 @@ extension TieredPartition {
             .flatMap { RestoreBoundary(parsing: $0, of: name.key.topicID) }
     }
 
-    /// True if this partition was restored from a backup and uses segments in the original cluster's bucket, but the
-    /// remote log metadata does not list all of these segments yet (docs/design/backup.md).
+    /// True if this partition was restored from a backup, and some of its remote segments are still missing from the
+    /// remote log metadata. These segments were uploaded by the cluster from which the backup was taken, and are still
+    /// in that cluster's bucket (docs/design/backup.md).
     var lacksAttachedSegments: Bool {
         guard isLoaded, service.metadata.loss == nil, let gap = remoteLog().offsetsWithoutMetadata,
             let boundary = restoreBoundary

@@ -18,8 +18,9 @@ extension TieredPartition {
     ///
     /// - Parameters:
     ///   - offsets: The offsets at which the segment must have the same records as the local log.
-    ///   - completion: Receives true if the segment is intact. Receives false and no failure if the replica's role or
-    ///     leader epoch has changed in the meantime.
+    ///   - completion: Receives whether the segment is intact, and any failure. If the replica's role or leader epoch
+    ///     changes before the verification starts, the verification is skipped, and `completion` receives `(false,
+    ///     nil)`.
     func verify(
         _ segment: RemoteSegmentMetadata, comparing offsets: Range<Offset>,
         completion: @escaping (_ isIntact: Bool, RemoteLogFailure?) -> Void
@@ -77,8 +78,9 @@ extension TieredPartition {
         let list = remoteLog().list
         if condition == .intact, unreadableSegment?.id == segment.id {
             unreadableSegment = nil
-            // Clear the read failure only if the segment, which is now intact, was recorded as damaged. If no damage
-            // was recorded, the read may have failed for another reason that the verification cannot detect.
+            // An earlier read of this segment failed, but the segment is now intact. If the segment was recorded as
+            // damaged, that damage explains the failure, so clear `readFailure`. Otherwise keep `readFailure`, because
+            // its cause is unknown and may still exist.
             if list.isDamaged(segment) { readFailure = nil }
         }
         // Retention may have deleted the segment during the verification.

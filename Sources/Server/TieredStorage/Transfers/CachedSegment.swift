@@ -49,11 +49,12 @@ struct CachedSegment {
     private let loop: any EventLoop
     /// The reader to wake after a download, or nil if the segment is only read ahead.
     var waiter: ReadWaiter?
-    /// True if the Fetch request that this reader serves has already waited for records
+    /// True if the current Fetch request has already waited for records without getting any
     /// (`RemoteReadRequest.hasWaited`).
     ///
-    /// Only such a request may start a download that evicts unread records from the cache. A request that has not
-    /// waited yet may still get records from its other partitions.
+    /// When the cache is nearly full, a download can evict records that no consumer has read yet. Such a download is
+    /// allowed only if this value is true. Until then, the request may still get records from its other partitions
+    /// without evicting anything.
     var hasWaited = true
     /// The number of bytes of the segment's records that this instance has started to download.
     private(set) var requestedBytes = 0
@@ -218,7 +219,7 @@ struct CachedSegment {
     }
 
     /// Throws if the cache has too little free memory for a read. Before it throws, the method frees memory for other
-    /// partitions: it shrinks the cache entry that is being read, so that the entry starts where the read starts.
+    /// partitions: it finds the cache entry in which the read starts, and drops that entry's bytes before `positions`.
     ///
     /// - Parameter needed: The compressed or encrypted chunks that the read requires.
     /// - Parameter positions: The byte range of the segment to read.
@@ -233,8 +234,9 @@ struct CachedSegment {
         if let records = source(at: start)?.records, records.positions.lowerBound < start {
             cache.keepEnd(of: records, in: metadata.id, from: start, now: loop.now)
         }
-        // If the fetch has not waited yet, let it retry without a backoff. The fetch's `fetch.max.wait.ms` may be
-        // shorter than the backoff, and the fetch would then expire before the retry.
+        // The cache has no room for the chunks, so the Fetch request must retry the read. Allow the first retry at
+        // once, because a backoff could outlast the request's `fetch.max.wait.ms`. Only the later retries use the
+        // backoff.
         throw .throttled(until: hasWaited ? loop.now + Self.fullCacheBackoff : loop.now)
     }
 

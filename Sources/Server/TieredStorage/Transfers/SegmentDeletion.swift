@@ -26,9 +26,11 @@ struct SegmentDeletion {
     private let service: RemoteLogService
     private let context: ShardContext
 
-    /// Returns the segments in `due` that are ready for their next deletion step. A segment is first marked as deleted,
-    /// and is removed after a grace period. The result omits the segments that are still in that grace period. The
-    /// result is empty if this broker may not delete from the bucket.
+    /// Returns the segments whose deletion can proceed now. Returns no segments if this broker is not allowed to delete
+    /// from the bucket.
+    ///
+    /// A deletion first marks a segment as deleted, then waits for a grace period, and finally removes the segment.
+    /// This method returns all segments in `due` except the segments that are in their grace period.
     static func readySegments(
         among due: [RemoteSegmentMetadata], in list: RemoteSegmentList, service: RemoteLogService,
         context: ShardContext
@@ -58,12 +60,11 @@ struct SegmentDeletion {
         (self.name, self.service, self.context) = (name, service, context)
     }
 
-    /// Runs one of the two steps that delete remote segments. The first step marks the segments as deleted in the
-    /// bucket. The second step (`removesObjects`) removes their objects from the bucket. The caller must have confirmed
-    /// that this cluster owns the bucket.
+    /// Runs one step of the two-step deletion of remote segments. If `removesObjects` is false, this method only marks
+    /// the segments as deleted in the bucket. If `removesObjects` is true, it removes the segments' objects from the
+    /// bucket. The caller must have confirmed that this cluster owns the bucket.
     ///
-    /// - Parameter logStart: The log start offset to write to the remote log metadata, together with the events that
-    ///   start the deletion.
+    /// - Parameter logStart: The log start offset to write to the remote log metadata before the bucket is changed.
     func run(logStart: RecordedLogStart? = nil, then: @escaping (RemoteLogFailure?) -> Void) {
         let starts = segments.filter { $0.state != .deleteStarted }.map {
             RemoteLogEvent.Change.updated(

@@ -8,20 +8,20 @@ internal import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// A search of the tiered storage bucket that a newly elected leader performs (docs/design/tiered-storage.md). The
-/// search looks for segments whose end offset is beyond the end of the local log, and also beyond all segments in the
-/// remote log metadata. It adds these segments to the remote log metadata, which is called *indexing* them.
+/// A search for remote segments that are missing from the remote log metadata (docs/design/tiered-storage.md). A newly
+/// elected leader searches the tiered storage bucket for segments that end after both the local log and the last known
+/// remote segment. The leader then *indexes* these segments, which means that it adds them to the metadata.
 ///
-/// Such segments exist if the topic was created on top of an existing bucket, or if the log and the metadata have both
-/// lost records.
+/// Such segments exist if the bucket already had data for the topic when the topic was created. They also exist if both
+/// the local log and the metadata have lost records.
 ///
 /// Use this class only on the partition's event loop.
 final class SegmentDiscovery {
     private typealias Candidate = (metadata: RemoteSegmentMetadata, isDeleted: Bool)
 
-    /// How long an elected replica waits for the object store's first response. After this timeout, the replica starts
-    /// to lead without checking the bucket. The timeout applies only if the replica has local records or the remote log
-    /// metadata lists segments of the partition.
+    /// How long a newly elected leader waits for the object store's first response. After this timeout, the leader
+    /// starts to serve the partition without having searched the bucket for segments. There is no timeout if the
+    /// replica may have lost data, because the leader could otherwise reuse the offsets of segments in the bucket.
     private static let listingTimeout = Duration.seconds(3)
     private static let objectsMax = 3_000_000
     /// The number of remote segments that are processed together. Their manifest objects are read concurrently, and the
@@ -42,15 +42,18 @@ final class SegmentDiscovery {
     var localRecordsStart: Offset?
     /// Returns true if a segment in the bucket must not be added to the remote log metadata.
     var isExcluded: (RemoteSegmentMetadata) -> Bool = { _ in false }
-    /// A function that returns true if the partition needs the given remote segment. The search does not treat such a
-    /// segment as deleted, even if another cluster has marked the segment as deleted in the bucket.
+    /// A function that returns true if the partition still needs the given remote segment. `SegmentDiscovery` ignores
+    /// the bucket's deletion mark on a needed segment.
+    ///
+    /// For example, a topic that was restored from a backup can use remote segments of the original cluster. The
+    /// original cluster may have marked these segments as deleted since the backup.
     var isNeeded: (RemoteSegmentMetadata) -> Bool = { _ in false }
 
     /// Creates a search for segments that are in the bucket but missing from the remote log metadata. The search covers
     /// one partition in one leader epoch.
     ///
-    /// - Parameter completion: Called once, either with a failure or with nil. Nil means that the replica may rely on
-    ///   the remote log metadata.
+    /// - Parameter completion: Called once. Receives the error if the search has failed. Receives nil if the search has
+    ///   completed or was skipped, and the replica can proceed to use the remote log metadata.
     init(
         of name: RemotePartitionName, logEnd: Offset, leaderEpoch: LeaderEpoch,
         service: RemoteLogService, screening: SegmentScreening, context: ShardContext,
@@ -64,12 +67,13 @@ final class SegmentDiscovery {
     private var list: RemoteSegmentList? { service.metadata[name.key] }
 
     func start() {
-        // If the object store is unavailable, the replica normally skips the search for segments that are missing from
-        // the remote log metadata. Producers are then not blocked.
+        // Decide whether the new leader is allowed to skip the search of the bucket if the object store is unavailable.
+        // Skipping is normally allowed, so that producers are not blocked.
         //
-        // The replica must not skip the search if it may have lost data, for example if the metadata extends beyond the
-        // local log. An interrupted search may have added only some of the bucket's segments to the metadata. Without a
-        // new search, the leader would reuse the offsets of the remaining segments.
+        // Skipping is unsafe if this replica may have lost records, for example if a known remote segment ends after
+        // the local log. The bucket may then hold even later segments, which an interrupted search has not added to the
+        // remote log metadata. Without a new search, the leader would assign the offsets of these segments to new
+        // records.
         let isBehindIndex =
             list?.segments.contains { $0.state == .copyFinished && $0.endOffset >= logEnd } == true
         let hasHistory = (logEnd > .zero || list != nil) && !isBehindIndex
@@ -124,8 +128,9 @@ final class SegmentDiscovery {
         context.isBucketReadOnly || service.ownership.denial?.reason == .otherCluster
     }
 
-    /// Lists the partition's segments in the bucket and adds all unknown segments to the remote log metadata, even if
-    /// the local log already reaches the end of the uploaded records.
+    /// Lists the partition's segments in the bucket, and adds the segments that are missing from the remote log
+    /// metadata. This method always lists the bucket. It does not check first whether the bucket has records beyond the
+    /// end of the local log.
     func listSegments() {
         let keys = service.storage.keys
         let resume = context.callback {
@@ -133,9 +138,9 @@ final class SegmentDiscovery {
             switch result {
             case .failure(let error): finish(RemoteLogFailure(RemoteStorageError.store(error)))
             case .success(let inventory):
-                // Read the remote log metadata to its end. A leader adds a segment to that metadata before it uploads
-                // the segment's objects. If the metadata still lacks a listed segment after this read, that segment is
-                // therefore not an unfinished upload of a former leader.
+                // The bucket may contain segments that a former leader has not finished uploading. A leader adds each
+                // segment to the remote log metadata before the upload begins. Read that metadata to its end now, so
+                // that these uploads are not mistaken for unknown segments.
                 service.metadata.catchUp(name.key, in: context) { [self] failure in
                     guard failure == nil else { return finish(failure) }
                     indexUnknownSegments(of: inventory)
@@ -152,8 +157,9 @@ final class SegmentDiscovery {
     private func indexUnknownSegments(of inventory: BucketInventory) {
         // Check first which cluster owns the bucket, because an unknown segment may belong to another cluster.
         service.ownership.confirm(mayClaim: false, in: context) { [self] failure in
-            // If the object store is unavailable, the bucket's owner could not be checked, so end the search for
-            // segments. Otherwise continue the search, even if the bucket has no owner or belongs to another cluster.
+            // Stop looking for segments only if the ownership check has failed because the object store is unavailable
+            // or is throttling requests. Continue after every other result, even if the bucket has no owner or belongs
+            // to another cluster.
             guard failure?.cause != .store(.unavailable), failure?.cause != .store(.tooManyRequests)
             else { return finish(failure) }
             let list = list
@@ -194,8 +200,9 @@ final class SegmentDiscovery {
     /// Checks that the segments in `candidates` belong to this cluster, adds them to the remote log metadata, and
     /// continues with the segments in `remaining`.
     ///
-    /// If the next remaining segment overlaps a candidate, this method postpones all candidates until that segment can
-    /// be checked with them. Overlapping segments may have conflicting records, and then neither segment may be added.
+    /// Overlapping segments must be checked together, because neither segment is added if their records conflict. If
+    /// the first segment in `remaining` overlaps a candidate, this method processes that segment first, and leaves all
+    /// candidates for a later call.
     private func indexCandidates(before remaining: ArraySlice<ListedSegment>) {
         if let next = remaining.first,
             candidates.contains(where: { $0.metadata.endOffset >= next.name.startOffset })
@@ -246,9 +253,8 @@ final class SegmentDiscovery {
                     .error, "remoteSegmentDamaged", peer: "partition", ["cause": damage])
             }
         }
-        // If the bucket belongs to another cluster, skip a segment that reaches the first offset of the local records.
-        // Such a segment must never be used in place of the local records, even if its leader epochs match the local
-        // log.
+        // If the bucket belongs to another cluster, accept only segments that end before the first local record. The
+        // other cluster's records must never replace local records, even if their leader epochs match.
         let reachesLocalRecords = localRecordsStart.map { segment.endOffset >= $0 } == true
         guard !isExcluded(segment), !(isBucketOfOtherCluster && reachesLocalRecords) else { return }
         candidates.append((segment, listed.isDeleted && !isNeeded(segment)))
@@ -261,8 +267,8 @@ final class SegmentDiscovery {
         guard segment.lastEpoch > leaderEpoch else {
             return RemoteLogEvent.Change.indexing(segment, isDeleted: candidate.isDeleted)
         }
-        // The segment has a leader epoch that the partition has not reached in this cluster. If another cluster owns
-        // the bucket, the owner has uploaded the segment, so skip the segment.
+        // The segment's last leader epoch is higher than the partition's current epoch in this cluster. That is
+        // expected if the bucket belongs to another cluster, which has its own epochs. Skip the segment in that case.
         if isBucketOfOtherCluster || service.ownership.denial?.reason == .otherAddresses {
             return []
         }

@@ -40,20 +40,20 @@ final class SegmentScreening {
         logEnd = partition.log.logEndOffset
     }
 
-    /// Finds out which of the newly discovered `segments` belong to another cluster, and marks these segments in the
-    /// remote log metadata. The method compares the segments with the local log, with the known remote segments and
-    /// with each other.
+    /// Checks whether another cluster has written any of `segments`, which were just found in the bucket. The method
+    /// compares the segments with the local log, with the known remote segments and with each other. It marks each
+    /// segment of another cluster as foreign in the remote log metadata.
     ///
     /// `segments` must be in ascending order. Segments that overlap each other must be passed in the same call.
     ///
-    /// - Parameter deleted: The IDs of the segments that the remote log metadata will list as deleted. Consumers never
-    ///   read such a segment, so it is compared only with the local log.
+    /// - Parameter deleted: The IDs of the elements of `segments` that count as deleted, although they are still in the
+    ///   bucket. Consumers never read these segments, so the method compares them only with the local log.
     func screen(
         _ segments: [RemoteSegmentMetadata], deleted: Set<UUID>, then: @escaping Completion
     ) {
-        // Compare only the remote segments that overlap the local log. A segment that ends before the start of the
-        // local log is harmless to that log. Such a segment cannot replace a local record, and cannot cause the replica
-        // to discard its log and continue at a later offset.
+        // First compare the remote segments with the local log, to detect segments of another cluster. Skip the
+        // segments that do not overlap the local log. In particular, a segment that ends before the local log starts
+        // cannot harm that log: it can neither replace a local record nor make the replica discard its log.
         let first = min(partition.log.logStartOffset, logEnd - 1)
         let reaching = segments.filter { $0.endOffset >= first && $0.startOffset < logEnd }
         compareWithLog(reaching[...]) { [self] failure in
@@ -75,9 +75,10 @@ final class SegmentScreening {
     func admits(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !rejected.contains(segment.id) else { return false }
         guard segment.endOffset >= logEnd, logEnd > .zero, !isLogEndConfirmed else { return true }
-        // None of the segments found in the bucket contains the local log's last batch, for example because retention
-        // has deleted the segment with that batch. There is thus no batch to compare, and no proof that `segment`
-        // belongs to this log. Accept `segment` unless there is a sign that another cluster uploaded it.
+        // `segment` extends beyond the local log. Normally, the log's last batch is compared with its copy in the
+        // bucket, to prove that the bucket's segments continue this log. Here the bucket has no such copy, for example
+        // because retention has deleted it. Accept `segment` without that proof, unless there is evidence that another
+        // cluster writes to the bucket.
         let remote = remoteLog()
         let mayBeCopy = service.ownership.denial?.reason == .otherAddresses
         guard remote.list.hasForeignSegments || mayBeCopy && remote.part(at: logEnd - 1) == nil
@@ -88,12 +89,12 @@ final class SegmentScreening {
         return false
     }
 
-    /// Checks that the remote segments continue the local log, by comparing the last local batch with the remote batch
-    /// at the same offset. This check runs before a replica discards its local log in favor of remote segments that
-    /// reach further.
+    /// Checks that the remote segments have the same history as the local log. Called before a replica discards its
+    /// local log because the remote segments have higher offsets.
     ///
-    /// If the two batches have the same leader epoch but differ, the remote segment has other records than the local
-    /// log. This method then marks that segment and all later remote segments as `otherRecords`.
+    /// This method compares the last local batch with the remote batch at the same offset. If the two batches have the
+    /// same leader epoch but different contents, the logs have diverged. The method then marks that remote segment and
+    /// all later remote segments with the condition `otherRecords`.
     func screenRestart(then: @escaping Completion) {
         let (log, offset) = (partition.log, logEnd - 1)
         let later = remoteLog().list.segments(reaching: offset).filter {
@@ -106,9 +107,11 @@ final class SegmentScreening {
         else { return then(nil) }
         compareWithLog(segment, at: offset, orFail: then) { [self] isSame in
             guard isSame == false else { return then(nil) }
-            // `segment` has different records than the local log, so mark `segment` and all later segments as
-            // `otherRecords`. Write the mark for `segment` last, so that `segment` stays unmarked if the append is
-            // interrupted. The next attempt then finds the difference again, and writes the missing marks.
+            // The records in `segment` differ from the local log. Store the condition `otherRecords` for `segment` and
+            // for all later segments.
+            //
+            // Store the condition of `segment` last. If the write is interrupted, `segment` then still counts as
+            // undamaged, so the next attempt compares it again and repeats the write.
             let changes =
                 (later.filter { $0.endOffset > offset && $0.id != segment.id } + [segment]).map {
                     SegmentCondition.otherRecords.change(of: $0.id)
@@ -185,11 +188,12 @@ final class SegmentScreening {
             of: segments.map(locate), with: indexed.map(locate), completion: resume)
     }
 
-    /// Handles conflicts, in which two remote segments have different records at the same offset. The segments in each
-    /// conflict's `rejected` list are kept out of the remote log metadata.
+    /// Marks the segments in each conflict's `rejected` list, so that they are not added to the remote log metadata. A
+    /// conflict means that two remote segments have different records at the same offset, because two clusters have
+    /// written to the bucket.
     ///
-    /// - Returns: A failure if a conflict is at an offset beyond the local log, and it is unknown which of the two
-    ///   segments belongs to this cluster. Otherwise nil.
+    /// - Returns: A failure if it is unknown which of the two segments this cluster wrote, and the conflicting offset
+    ///   is beyond the end of the local log. Otherwise nil.
     private func reject(_ conflicts: [SegmentConflict]) -> RemoteLogFailure? {
         for conflict in conflicts {
             let isAmbiguous = conflict.rejected.count > 1

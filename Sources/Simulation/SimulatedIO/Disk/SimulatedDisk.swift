@@ -299,9 +299,9 @@ public final class SimulatedDisk: @unchecked Sendable {
 
     func synced(_ directory: DiskDirectory) {
         guard !ignoresSyncs else { return countOperation() }
-        // A file may have been moved into this directory from another directory. The move cannot become durable before
-        // the operation that created the file under its old name. Therefore also sync the earlier operations on that
-        // old name.
+        // Make the pending changes of this directory durable. One such change can be a move, for example from `other/a`
+        // to `this/b`. The move cannot be durable unless the creation of `other/a` is durable too. So also make the
+        // earlier changes to `other/a` durable.
         var (synced, pending) = ([DirectoryEntryChange](), [DirectoryEntryChange]())
         var foreignNames: [DirectoryEntryChange.Name] = []
         for change in nameChanges.reversed() {

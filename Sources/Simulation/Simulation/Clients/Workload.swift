@@ -195,9 +195,9 @@ public final class Workload {
         return readers
     }
 
-    /// Returns the consumed records in `read` that retention has not deleted yet. The deleted records are omitted
-    /// because a consumer may have read only some of them, if retention has moved the log start offset past its
-    /// position.
+    /// Returns the consumed records in `read`, without the records that retention has since deleted. Retention can
+    /// overtake a consumer, which then skips records. The deleted part of the log may thus have gaps in `read`, so the
+    /// simulation does not verify that part.
     private func retainedRecords(among read: [TopicPartition: [(offset: Offset, text: String)]])
         -> [TopicPartition: [(offset: Offset, text: String)]]
     {

@@ -280,8 +280,9 @@ public final class SimulatedNode: @unchecked Sendable {
 
     private func logging() -> Logging {
         let name = "node \(id.rawValue)" + (isDuplicate ? " (duplicate)" : "")
-        // Use the same log level whether or not the timeline is recorded. The diagnostic log uses timers to summarize
-        // partition events, so a different level would change the sequence of simulated events.
+        // Always use the same log level, even if the simulation does not record the log lines in `timeline`. The logger
+        // starts timers to summarize partition events, and the level affects these timers. A different level would
+        // change the sequence of simulated events.
         return Logging(
             level: .info,
             clock: { [time, clock] in clock.time(at: time) }

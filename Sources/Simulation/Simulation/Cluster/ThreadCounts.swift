@@ -7,9 +7,9 @@ internal import Model
 /// half of the seeds, all nodes have the same number of data loops, as in most real clusters. In the other seeds, each
 /// node chooses its number of data loops again whenever it starts.
 struct ThreadCounts {
-    /// The possible ranges for the number of event loops. A seed chooses each element with the same probability. The
-    /// small ranges are repeated, because each event loop adds timers and replica fetchers, which make the simulation
-    /// slower.
+    /// The ranges from which a simulation chooses the number of event loops. The simulation picks one array element at
+    /// random. The small ranges appear several times, so that they are picked more often. Small numbers are preferred
+    /// because each event loop adds timers and replica fetchers, which slow down the simulation.
     private static let loopRanges =
         Array(repeating: 1...2, count: 8) + Array(repeating: 2...4, count: 8)
         + Array(repeating: 5...8, count: 3) + [9...32]

@@ -98,9 +98,9 @@ final class HealthOracle {
                     $0.isOf(.quorumMajority, .voterReplaced, .voterBehind)
                 }
         case .missingRecords(let partition):
-            // The health checks cannot report the missing records until the broker that had these records is back. Any
-            // problem that they report for this partition therefore counts as an explanation of the outage, except for
-            // failing writes or reads.
+            // The partition has lost records, but the health checks cannot detect the loss until the broker that had
+            // these records is back. Accept any other problem that the checks report for this partition. A report that
+            // merely says that writes or reads fail is not enough.
             return report.problems.contains {
                 $0.partitions.contains(partition) && !$0.isOf(.writesFailing, .readsFailing)
             }
@@ -249,11 +249,12 @@ final class HealthOracle {
                 && finding.evidence.contains("stray-log")
     }
 
-    /// Returns the partitions of `finding`, without the partitions whose leader has reported that its journal is
-    /// missing.
+    /// Returns the partitions that a health warning (`finding`) lists, except those whose leader has reported a missing
+    /// journal.
     ///
-    /// A leader without its journal cannot determine whether it has lost records, so a finding about its partition is
-    /// not a false alarm. The invariant `intactLogsAreWhole` checks that the leader's disk was really damaged.
+    /// A leader without its journal cannot tell whether it has lost records, so a warning about its partition is
+    /// justified even if nothing was lost. The invariant `intactLogsAreWhole` checks that the leader's disk was really
+    /// damaged.
     private func partitionsWithIntactJournal(in finding: HealthFinding) -> [TopicPartition] {
         finding.partitions.filter { !finding.evidence.contains("\($0) (missing-journal)") }
     }
@@ -272,9 +273,11 @@ extension HealthOracle: SwarmPart {
     /// If a client has made no progress for this long, `HealthOracle` assumes that an outage may have started.
     private static let stallMin = Duration.seconds(2)
 
-    /// Injects the fault `lastingOutage`, which prolongs the faults that are already active. The method advances the
-    /// simulated time for up to `outageMax`, as long as an outage is likely, for example because a client makes no
-    /// progress. Returns true if `HealthOracle` has confirmed an outage during that time.
+    /// Injects the fault `lastingOutage`, which prolongs the active faults by letting simulated time pass. Returns true
+    /// if `HealthOracle` confirms an outage during that time.
+    ///
+    /// The method stops waiting when an outage is confirmed, after about `outageMax`, or when there is no sign of an
+    /// outage. A client that makes no progress is an example of such a sign.
     func inject(_ fault: Fault) -> Bool {
         guard fault == .lastingOutage, confirmedCount == 0 else { return false }
         cluster.time.advance(Self.stallMin + Self.interval)

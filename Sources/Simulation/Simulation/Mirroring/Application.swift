@@ -20,9 +20,9 @@ final class Application: @unchecked Sendable {
     /// partition, and begins a new range of numbers each time it starts.
     static let queue = TopicPartition("queue-repartition", 0)
     static let queueGroup: Identifier = "queue"
-    /// The count of consecutive numbers that are reserved for each run of the simulated application. The application
-    /// uses these numbers to number its bank transfers, and as the record values in its repartition topic. The first
-    /// number of a run is the run's index multiplied by this value.
+    /// The distance between the first numbers of two consecutive runs of the simulated application. The application
+    /// numbers its bank transfers and the records in its repartition topic. Run 0 counts from 0, run 1 counts from
+    /// 100,000, and so on, so that two runs do not use the same number.
     static let generationDistance = 100_000
     private static let notesPerBatch = 6
 
@@ -44,9 +44,9 @@ final class Application: @unchecked Sendable {
         bank = BankApplication(in: cluster, pauseMax: 1_500)
         (bank.transferCount, bank.auditsSlowly) = (nextNumber, true)
         bank.hasLongTransfers = true
-        // The transactional IDs are numbered consecutively. Begin one number higher at each start of the application,
-        // so that one ID of the previous start is never used again. This keeps the loss of that ID's last transaction
-        // detectable, because later records with the same ID could hide such a loss.
+        // Shift the numbers of the transactional IDs by one at each start of the application, for example from 0...2 to
+        // 1...3. Each restart thus retires one ID. Later records with the same ID could hide the loss of a transaction,
+        // but the loss of a retired ID's last transaction stays detectable.
         bank.firstTeller = generation
         bank.start()
         host.runtime.loop.post { [self] in

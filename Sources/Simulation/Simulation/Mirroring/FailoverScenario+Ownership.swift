@@ -81,9 +81,9 @@ extension FailoverScenario {
         }
     }
 
-    /// Repeats a planned failover (`--switch`) until all topics have failed over, as the command-line tool advises. One
-    /// `--switch` command covers only the topics that the mirror has when the command begins. If the mirror has added a
-    /// topic after that point, the request that verifies the failover must fail, and this method checks that it does.
+    /// Repeats a planned failover (`--switch`) until all topics have failed over. One `--switch` command misses the
+    /// topics that the mirror adds while the command runs. Before each repetition, this method checks that the
+    /// verification request (`verifySwitch`) fails and advises the user to repeat the command.
     func switchRemainingTopics() throws(MirrorViolation) {
         while true {
             try wait(until: "the switch has ended") {
@@ -130,9 +130,9 @@ extension FailoverScenario {
         try wait(until: "\(topic) is excluded") { standby.admin.isIdle }
     }
 
-    /// Checks that a failover has correctly reported the topics that the mirror has not copied. `reported` must contain
-    /// only `unprotectedTopic`, which the former source cluster created too late for the mirror to copy it. If
-    /// `unprotectedTopic` is nil, `reported` must be empty.
+    /// Checks `reported`, the topics that a failover has reported as not copied. The list must contain exactly
+    /// `unprotectedTopic`, or be empty if `unprotectedTopic` is nil. The scenario creates that topic in the source
+    /// cluster so late that the mirror cannot copy it before the failover.
     func checkReport(ofUnprotected reported: [Identifier]) throws(MirrorViolation) {
         let expected = [unprotectedTopic].compactMap { $0 }
         if let topic = expected.first { timeline.add("the failover must report \(topic)") }

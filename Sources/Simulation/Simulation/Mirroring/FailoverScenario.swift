@@ -3,8 +3,9 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// The simulation that `simulate --mirror` runs. An `Application` moves back and forth between two clusters (sites),
-/// each of which mirrors the other cluster in turn. Faults occur in both clusters and the link between them.
+/// The simulation that `simulate --mirror` runs. An `Application` writes to one of two clusters, and a mirror copies
+/// the records to the other cluster. The application fails over repeatedly, and the two clusters swap roles each time.
+/// The simulation injects faults into both clusters and into the network link between them.
 package final class FailoverScenario {
     /// The event that makes the application fail over from the writable cluster to the standby cluster.
     private enum Move: CaseIterable {
@@ -33,8 +34,8 @@ package final class FailoverScenario {
     private var round = 0
     /// The event that has caused the last failover, or nil before the first failover.
     private var lastMove: Move?
-    /// A topic that only the standby cluster has. That cluster created the topic while it was the source cluster, too
-    /// late for the mirror to copy the topic before the last failover.
+    /// A topic that exists only in the former source cluster. The topic was created shortly before the last failover,
+    /// and the mirror had no time to copy it.
     private(set) var leftoverTopic: Identifier?
     /// The money transfers of the simulated bank application that the scenario checks after a failover. The application
     /// has aborted the transactions of the `aborted` transfers. The `required` transfers must survive every later
@@ -127,9 +128,11 @@ package final class FailoverScenario {
             failoverChoiceCode: FailoverChoice.exact.rawValue, isConfirmed: true)
     }
 
-    /// Starts the mirror that copies the writable cluster to the standby cluster. If a failover has already occurred,
-    /// this mirror copies in the reverse direction (a failback). Returns once the mirror has copied enough that a
-    /// failover would keep every bank transfer that was acknowledged before the faults ended.
+    /// Starts to mirror the writable cluster to the standby cluster. After a failover, the two clusters have swapped
+    /// roles, so this call starts a failback.
+    ///
+    /// The method then stops the fault injection, and waits for the mirror to catch up. When the method returns, a
+    /// failover would keep every transaction of the simulated application that was acknowledged before the wait began.
     private func startMirror() throws(MirrorViolation) {
         standby.endFaults()
         let moved = writable.cluster.checker.committedMetadata.clusterMirror(Self.mirrorName)
@@ -179,9 +182,9 @@ package final class FailoverScenario {
     private func waitForCut() throws(MirrorViolation) {
         transfers.required.formUnion(application?.bank.acknowledged ?? [])
         let (checker, start) = (standby.cluster.checker, time.wallTime)
-        // Wait until the mirror has chosen new failover offsets (a cut). Accept only a cut whose time is more than 300
-        // ms after `start`. An earlier cut may lack an acknowledged transaction, because the transaction's markers can
-        // be written after the acknowledgement.
+        // Wait until the mirror's failover offsets (its cut) include every transaction that was acknowledged before
+        // `start`. A transaction's markers can be written after its acknowledgement. To allow for that delay, require a
+        // cut that reflects the source cluster more than 300 ms after `start`.
         let cutTime = start + .milliseconds(300)
         try wait(until: "a new cut has all topics and groups") {
             let (image, topics) = (checker.committedMetadata, mirroredTopics)
@@ -256,9 +259,9 @@ package final class FailoverScenario {
     /// Waits until a failover would truncate a mirrored partition in the middle of a record batch. Gives up after a few
     /// seconds. Without this wait, the simulation would rarely test such a truncation.
     private func waitForCutInsideBatch() {
-        // Stop the simulated bank application from writing transactions to partition 0 of the ledger topic. A failover
-        // can truncate the log in the middle of a non-transactional batch, but only if no transactional batch follows.
-        // Otherwise the failover truncates at the end of the transactional batch.
+        // A failover truncates inside a batch only if that batch is non-transactional and no transactional batch
+        // follows it. To make this possible in partition 0 of the ledger topic, stop the simulated application from
+        // writing transactions to that partition.
         application?.bank.accounts.removeAll { $0 == TopicPartition(BankApplication.ledger, 0) }
         let deadline = time.now + .seconds(8)
         while time.now < deadline, !time.isHalted {

@@ -114,10 +114,12 @@ final class AdminWorkload {
     /// Lowers `min.insync.replicas` while a partition leader is paused (docs/design/replication.md). The scenario has
     /// these steps:
     ///
-    /// 1. One of the two followers is killed, so that the leader has uncommitted records.
+    /// 1. `min.insync.replicas` is set to 3, and one of the two followers is killed. The leader cannot commit new
+    /// records.
     /// 2. The leader and the other follower are paused.
     /// 3. The killed follower restarts and becomes the leader.
-    /// 4. The old leader resumes, and learns of the new leader and the lower `min.insync.replicas` at the same time.
+    /// 4. `min.insync.replicas` is lowered to 2.
+    /// 5. The old leader resumes, and learns of the new leader and the lower value at the same time.
     private func lowerMinISRWhileLeaderIsPaused() {
         let workload = drawGuarded()
         let inSync = cluster.checker.inSync(workload.partitions[0]).map {

@@ -10,9 +10,9 @@ internal import SimulatedIO
 /// The new cluster has its own simulated clock and a copy of the bucket, so the original cluster is not affected. This
 /// type sends the same requests as `martlet tiered-storage attach`.
 final class BucketAttachment {
-    /// The first leader epoch of the topics that a new cluster recreates from a lost cluster's tiered storage bucket.
-    /// The value exceeds every leader epoch of the lost cluster, even if `martlet storage recover-quorum` was run
-    /// there.
+    /// The first leader epoch of the recreated topics. It must exceed every leader epoch of the lost cluster. The value
+    /// is large because `martlet storage recover-quorum` may have raised the lost cluster's leader epochs, by 100,000
+    /// each time.
     private static let leaderEpoch = LeaderEpoch(1_000_000)
 
     private let original: TieredCluster
@@ -39,11 +39,11 @@ final class BucketAttachment {
 
     deinit { cluster.end() }
 
-    /// Recreates the topics from the bucket in the new cluster, and reads them with `read_committed`. Reports any
-    /// invariant violation to the original cluster's checker.
+    /// Starts a new cluster, recreates the topics of the `original` cluster from the bucket, and reads the topics with
+    /// `read_committed`. If the new cluster violates an invariant, this method reports the violation to the invariant
+    /// checker of `original`.
     ///
-    /// - Returns: The consumed records, limited to the offsets that the original cluster no longer stores on local
-    ///   disks.
+    /// - Returns: The consumed records, but only those that at least one replica in `original` has deleted locally.
     func attachAndRead(_ workloads: [Workload]) -> [TopicPartition: [(
         offset: Offset, text: String
     )]] {

@@ -90,9 +90,11 @@ extension FaultInjector: SwarmPart {
         return true
     }
 
-    /// Stops all brokers one after another in a random order, and starts them in another random order. A broker that
-    /// stops early misses the changes that the remaining brokers acknowledge. If that broker restarts first, it may
-    /// still be eligible to become the leader.
+    /// Stops all brokers one after another in a random order, and starts them in another random order.
+    ///
+    /// This fault tests leader elections. The first broker to stop misses the records that the other brokers still
+    /// acknowledge. That broker can be the first to restart, and can then be a candidate for leader although it lacks
+    /// these records.
     private func beginRollingOutage() -> Bool {
         guard !isBrokerAbsent else { return false }
         cluster.timeline.add("all brokers stop one after another")

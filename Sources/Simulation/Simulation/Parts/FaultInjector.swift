@@ -3,17 +3,16 @@ internal import Model
 internal import Ports
 internal import SimulatedIO
 
-/// The fault injector. It chooses faults from the seed, and stays within the limits in which Martlet guarantees that no
-/// data is lost.
+/// The simulation's fault injector, which chooses faults based on the random seed. It injects only faults that Martlet
+/// guarantees to survive without data loss, so it follows these rules:
 ///
-/// The limits are:
-/// - The disk of at most one node is replaced. One node is fewer than `min.insync.replicas` (2), and is a minority of
-///   the voters.
-/// - A voter's disk is replaced only if the metadata log stores the voter set with directory IDs (KIP-853). Without
+/// - It replaces the disk of at most one node. With `min.insync.replicas=2`, another replica still has the committed
+///   records. A majority of the voters also keep their disks.
+/// - It replaces a voter's disk only if the metadata log stores the voter set with directory IDs (KIP-853). Without
 ///   those IDs, the quorum cannot detect that a voter has lost its votes.
-/// - A disk that ignores fsync never loses power afterwards, because no guarantee could hold on such a disk.
-/// - Bits of segments flip on at most one disk, only if no disk was replaced, and only in data that all other replicas
-///   have.
+/// - Once a disk has ignored fsync, the injector never cuts that disk's power, because synced data could be lost.
+/// - It flips bits in the segments of at most one disk, and only in data that all other replicas have. It flips no bits
+///   after a disk has been replaced.
 final class FaultInjector {
     let cluster: SimulatedCluster
     var faultCount = 0
@@ -173,9 +172,9 @@ final class FaultInjector {
     @discardableResult
     func injectDiskFault(_ fault: Fault, of node: SimulatedNode) -> Bool {
         if fault == .ignoredSync {
-            // Inject this fault only into a running node. A stopped node may have records that exist only in its
-            // write-ahead journal. The invariant checker would miss these records, because it does not read the journal
-            // once the disk ignores fsync.
+            // Make a disk ignore fsync only if its node is running. From then on, the invariant checker no longer reads
+            // the node's write-ahead journal. A stopped node may have records that exist only in that journal, and the
+            // checker would miss them.
             guard replaced == nil, node.isRunning else { return false }
             nodesIgnoringFsync.insert(node.id)
             // Cancel any scheduled power loss, which could otherwise trigger after the disk starts ignoring fsync.
@@ -245,8 +244,9 @@ final class FaultInjector {
         node.replaceDisk()
     }
 
-    /// Flips one bit in one of the node's batches, or occasionally removes the batch together with its segment. The
-    /// method chooses only a batch that all other replicas have, and returns false if the node has no such batch.
+    /// Damages one batch on `node`. This method usually flips one bit in the batch, but sometimes deletes the batch's
+    /// whole segment instead. It chooses a batch that all other replicas also have, and returns false if the node has
+    /// no such batch.
     @discardableResult
     func flipBit(on node: SimulatedNode, inHeader: Bool = false) -> Bool {
         guard node.role.isBroker, replaced == nil, bitFlipNode == nil || bitFlipNode == node.id
@@ -255,9 +255,9 @@ final class FaultInjector {
             cluster.randomInt(0...corruptiblePartitions.count - 1)]
         var batches = cluster.checker.repairableBatches(topicPartition, on: node.id)
         if inHeader {
-            // Do not corrupt a batch that is just below `end`, the offset at which the committed records end. A flipped
-            // bit could change the batch's base offset to a value above `end`. The invariant checker would then mistake
-            // this old batch for a newly committed batch.
+            // Do not corrupt the batches that hold the last few committed offsets. A flipped bit could raise such a
+            // batch's base offset above the end of the committed records (`end`). The invariant checker would then
+            // mistake the old batch for a newly committed batch.
             let end = cluster.checker.committedEnd(of: topicPartition)
             // Do not corrupt the segment that contains the end of the committed records. The checker stops parsing a
             // segment at a corrupt base offset, so it would miss the batches that are later committed in that segment.
@@ -390,9 +390,10 @@ final class FaultInjector {
 
     // MARK: Healing
 
-    /// Starts a node after `delay`. Does nothing if `end()` has stopped the fault injection by then, because `end()`
-    /// starts the node itself. A scripted fault sequence may stop the node again after `end()`, and may rely on the
-    /// node staying down.
+    /// Starts a node after `delay`, unless `end()` is called first.
+    ///
+    /// `end()` itself starts all stopped nodes. A scenario may later stop the node on purpose, and a leftover delayed
+    /// start must not bring the node back up.
     func start(_ node: SimulatedNode, after delay: Duration) {
         cluster.time.schedule(after: delay) { [weak self] in
             if self?.isOver == false { node.start() }

@@ -60,10 +60,10 @@ struct LeaderRotation {
                 "a read_committed consumer of \(workload.topic) stalls"
             ) { reader.hasReachedCommittedEnd(cluster.checker) }
             guard hasReachedEnd else { return false }
-            // Skip the partitions that have had an outdated leader: a replica that has missed a compaction and has not
-            // finished rebuilding its log. This check's own leader changes can elect such a replica. As in Apache
-            // Kafka, an outdated leader may return deleted keys and aborted records (decision 0350). The check still
-            // compares the records that were read from the earlier leaders.
+            // Skip a partition once it has had an outdated leader, which is a replica that missed a compaction and is
+            // still rebuilding its log. As in Apache Kafka, such a leader is allowed to return deleted keys and aborted
+            // records (decision 0350). This check can itself elect an outdated leader when it rotates the leadership.
+            // The records that were read before that election are still compared.
             for partition in workload.partitions
             where !cluster.checker.hadOutdatedLeader(in: partition) {
                 views[partition, default: []].append(

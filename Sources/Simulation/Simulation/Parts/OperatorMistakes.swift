@@ -2,13 +2,16 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// The operator mistakes of a randomized (swarm) simulation: a node's disk is rolled back to an earlier state, a disk
-/// is cloned, or a second broker starts with the ID of a running broker (docs/design/replication.md and decision 0138).
-/// The cluster must have dedicated controllers.
+/// Injects operator mistakes into a randomized (swarm) simulation: a node's disk is rolled back to an earlier state, a
+/// disk is cloned, or a second broker starts with the ID of a running broker (docs/design/replication.md and decision
+/// 0138). The cluster must have dedicated controllers.
 ///
-/// Only one broker is rolled back at a time, and `min.insync.replicas` is 2, so an intact copy of every acknowledged
-/// record always exists. Before an election, the controller waits up to `election.log.comparison.timeout.ms` to compare
-/// the replicas' logs. The brokers with intact disks restart within that time.
+/// A rollback must not lose any acknowledged record. The simulation makes this possible in two ways:
+///
+/// - It rolls back only one broker at a time. Because `min.insync.replicas` is 2, another broker still has each
+///   acknowledged record.
+/// - It restarts the other brokers within `election.log.comparison.timeout.ms`. The controller waits that long to
+///   compare the replicas' logs, so it can elect a replica that has all records.
 final class OperatorMistakes: SwarmPart {
     /// How long the cluster may take to become fully replicated after all brokers have started. This is shorter than
     /// `election.log.comparison.timeout.ms`, so an election that waits needlessly is a violation.

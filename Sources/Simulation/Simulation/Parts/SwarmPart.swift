@@ -7,8 +7,9 @@ internal import SimulatedIO
 /// The run calls the methods in the order of their declaration. Every method has a default implementation that does
 /// nothing.
 protocol SwarmPart: AnyObject {
-    /// The topics that the simulation run creates before it calls `start`. The run may reassign the partitions of these
-    /// topics. The run also checks that consumers receive the same records, regardless of which replica is the leader.
+    /// The topics that this part uses. The simulation creates these topics before it calls `start`, and sometimes
+    /// reassigns their partitions later. The simulation also checks that every leader of such a partition serves the
+    /// same records to consumers.
     var workloads: [Workload] { get }
     /// The topics that a cluster mirror creates during `start`. The simulation run does not create these topics, but
     /// otherwise treats them like the topics in `workloads`.

@@ -69,9 +69,9 @@ extension TieredCluster {
             }
             append(changes, of: partition.topic, key, using: admin)
         }
-        // The rebuilt remote log metadata omits the segments that the leader still has locally. Wait until the leader
-        // has uploaded these segments again. A follower may already have deleted its local copies, and then depends on
-        // the uploaded copies.
+        // The loop above has restored no metadata for the segments that the leader still has locally. Wait until the
+        // leader has uploaded these segments again. A follower that has already deleted its local copies of the
+        // segments needs the uploaded copies.
         cluster.wait(2_000...3_000)
     }
 

@@ -27,8 +27,11 @@ extension TieredStorageWorkload {
         return actions[fault]?() != nil
     }
 
-    /// Recreates the topics in a new cluster from a copy of the bucket and checks their records, once per run. Returns
-    /// false if this was already done, or if the bucket has damaged objects or no records yet.
+    /// Checks that a new cluster can recreate this workload's topics, with their records, from a copy of the tiered
+    /// storage bucket.
+    ///
+    /// - Returns: False if the check was skipped. It is skipped if it has already run in this simulation, if the bucket
+    ///   has damaged objects, or if the bucket has no records yet.
     private func attachBucket() -> Bool {
         guard attachedPayments == nil, damagedObjects.isEmpty,
             !invariants.remoteOffsets(of: orders.partitions[0]).isEmpty

@@ -80,11 +80,11 @@ final class TieredStorageWorkload: SwarmPart {
     }
 
     /// Sends DeleteRecords for the offsets that retention has already removed. An operator does the same to repair a
-    /// replica that has stopped uploading.
+    /// replica that has stopped uploading after these events:
     ///
-    /// A replica that has lost its log's manifest file can restart with an outdated log start offset. If retention has
-    /// removed segments that were never uploaded, the replica expects to find these segments in the bucket, and stops
-    /// uploading because they are missing.
+    /// 1. Retention removes segments that were never uploaded.
+    /// 2. The replica loses its log's manifest file, and restarts with an outdated log start offset.
+    /// 3. The replica expects the removed segments to be in the bucket. It does not find them, and stops uploading.
     func deleteExpiredRecords() {
         let partition = events.partitions[0]
         let start = invariants.remoteOffsets(of: partition).lowerBound
@@ -207,8 +207,8 @@ final class TieredStorageWorkload: SwarmPart {
         guard cluster.waitUntil("a config has changed", { orders.admin.isIdle }) else { return }
         for workload in workloads { invariants.release(workload.topic) }
         if let leader = cluster.checker.leadership(of: orders.partitions[0]) {
-            // Do not kill the leader if it is also a controller and the run replaces disks. After the disk of one
-            // controller was replaced, the quorum needs both other controllers.
+            // Kill the partition leader, but spare a controller node if this simulation injects disk replacements.
+            // While one controller has a new, empty disk, the quorum needs both other controllers.
             let node = cluster[Int(leader.node.rawValue)]
             if !node.role.isController || !selection.has(.diskReplacement) { node.kill() }
         }

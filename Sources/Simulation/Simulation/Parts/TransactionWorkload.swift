@@ -84,8 +84,8 @@ final class TransactionWorkload: SwarmPart {
 
     /// Kills a broker, flips one bit in each of the broker's transaction indexes, and restarts the broker.
     ///
-    /// The flipped bit is usually in a producer ID, because only a checksum can detect that damage. Damage in another
-    /// field is easier to detect, because it usually makes the index entry invalid.
+    /// Most of the time, this method deliberately picks a bit in a producer ID. That damage is the hardest to detect:
+    /// the index entry still looks valid, so only a checksum reveals the damage.
     func inject(_ fault: Fault) -> Bool {
         guard fault == .transactionIndexDamage else { return false }
         let node = cluster.pick(cluster.brokers)

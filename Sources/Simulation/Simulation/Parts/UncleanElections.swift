@@ -1,12 +1,14 @@
 internal import Model
 internal import SimulatedIO
 
-/// The unclean election scenario of a randomized (swarm) simulation. The scenario elects a stale follower while that
-/// follower is still catching up, or is rebuilding its log after it has missed a compaction (decision 0350). The
-/// replication invariants check that the elected follower keeps its own records. This scenario checks that the other
-/// replicas keep the records that the elected follower lacks.
+/// The unclean election scenario of a randomized (swarm) simulation. The scenario makes a follower the leader while the
+/// follower's log is incomplete. The follower is either still catching up, or is copying the leader's log again because
+/// the leader has compacted records that the follower had not fetched (decision 0350).
 ///
-/// The scenario's topic is not among the run's `workloads`, because the election loses acknowledged records.
+/// This scenario checks that the other replicas keep the records that the new leader lacks. The simulation's
+/// replication invariants separately check that the new leader loses none of the records that it had.
+///
+/// The election loses acknowledged records, so the scenario's topic is not among the run's `workloads`.
 final class UncleanElections: SwarmPart {
     private static let throttle = "replica.alter.log.dirs.io.max.bytes.per.second"
     private static let retentionBytes = 2_048
@@ -21,9 +23,9 @@ final class UncleanElections: SwarmPart {
     private var partition: TopicPartition { workload.partitions[0] }
     private var checker: InvariantChecker { cluster.checker }
 
-    /// Creates the scenario. Returns nil if the simulation run uses tiered storage and uses none of these features:
-    /// compaction, retention and mirroring. In such a run, `TieredStorageWorkload` already performs the unclean
-    /// elections.
+    /// Creates the scenario, or returns nil if the simulation run leaves the unclean elections to
+    /// `TieredStorageWorkload`. That is the case in a run that has tiered storage but no compaction, retention or
+    /// mirroring.
     init?(on cluster: SimulatedCluster, _ selection: SwarmSelection, mirrored: [TopicPartition]) {
         let hasOtherTopics = selection.has(.compaction) || selection.has(.retention)
         guard !selection.has(.tiering) || hasOtherTopics || !mirrored.isEmpty else { return nil }
@@ -75,9 +77,9 @@ final class UncleanElections: SwarmPart {
             checker.inSync(partition).contains(other.id)
         }
         write { cluster.wait(500...1_500) }
-        // Check only the records of the workload's producer, whose values are numbers. Skip the records of the
-        // `TombstoneProducer`. Tombstones may have deleted these records and then expired, so a follower may correctly
-        // lose these records when it rebuilds its log from the leader.
+        // Check only the records of the workload's producer, whose values are numbers. The records of the
+        // `TombstoneProducer` are allowed to disappear, because tombstones delete them. A follower no longer has such
+        // deleted records after it has rebuilt its log from the leader's compacted log.
         checker.checkStillStored(
             survivors.filter { ProduceConsumeHistory.Value($0.value) != nil }, of: partition,
             on: followers.map(\.id))

@@ -7,8 +7,8 @@ public struct SimulationConfig: Equatable, Sendable {
 
     /// Creates the parameters of a simulation run for `seed`.
     ///
-    /// - Parameter kind: The kind of run. The default for nil is `swarm`, in which the seed chooses a subset of all
-    ///   features and faults.
+    /// - Parameter kind: The kind of run. Nil means `swarm`. In a swarm run, the seed determines which features and
+    ///   faults are enabled.
     public init(
         _ seed: UInt64, _ kind: SimulationKind? = nil, _ size: FaultInjectionScenario.Size = .init()
     ) {

@@ -226,8 +226,8 @@ extension ClusterSpec {
         let changesVoters = recoversQuorum || selection.has(.voterChanges)
         let brokerCount =
             selection.has(.reassignment) || selection.has(.outdatedQuorumRecovery) ? 4 : 3
-        // Use dedicated controllers if the run has a scripted fault sequence that stops all brokers or rolls back a
-        // broker's disk. The brokers must not be voters during such a sequence.
+        // Some scripted fault sequences stop all brokers or roll back a broker's disk. If the brokers were also voters,
+        // these faults would affect the metadata quorum too. Use dedicated controllers in a run with such a sequence.
         let isScripted = selection.faults.contains {
             $0.timing == .episode && $0 != .slowBroker
         }

@@ -102,9 +102,9 @@ public final class TargetedFaultScenario {
 
     // MARK: Sequences
 
-    /// Fails the log directory of a replica while the ISR has its minimum size, so that the replica joins the eligible
-    /// leader replicas (ELR). The replica must stay assigned to the failed directory when it leaves the ELR again
-    /// (docs/design/storage.md).
+    /// Tests that a replica stays assigned to its failed log directory (docs/design/storage.md). The directory fails
+    /// while the ISR has its minimum size, so the replica joins the eligible leader replicas (ELR). Later, the ISR
+    /// grows again and the replica leaves the ELR. This step must not change the replica's directory assignment.
     private func failDirectoryOfEligibleReplica() {
         var replicas = inSync
         let victim = replicas.remove(at: cluster.randomInt(0...2))
@@ -150,11 +150,12 @@ public final class TargetedFaultScenario {
         advance(milliseconds: 500...1_000)
     }
 
-    /// Requests a voter change from the quorum leader while the previous voter change is still uncommitted (KIP-853).
+    /// Adds a voter, and asks the quorum leader to remove that voter again while the addition is still uncommitted
+    /// (KIP-853).
     ///
-    /// The disks of the leader and of the newly added voter stall, so the previous change cannot be committed. The
-    /// third voter keeps fetching, because the leader accepts the removal of a voter only while a majority of the
-    /// remaining voters is active.
+    /// To keep the addition uncommitted, the scenario stalls the disks of two of the three voters: the leader and the
+    /// added voter. The remaining voter must keep fetching. The leader accepts a removal only if a majority of the
+    /// voters that would remain is active.
     private func changeVotersConcurrently() {
         guard let leader = cluster.controller else {
             return cluster.checker.report(.clusterRecovers, "the quorum has no leader")
@@ -195,8 +196,9 @@ public final class TargetedFaultScenario {
         waitUntil("the reassignment has completed") { !inSync.contains { $0 === removed } }
     }
 
-    /// Makes the writes of `recovery-point-offset-checkpoint` fail while the log grows, and then kills the brokers.
-    /// Compaction must stay below the last recovery point that was written to that file (docs/design/storage.md).
+    /// Makes every write of the file `recovery-point-offset-checkpoint` fail while the log grows, and then kills the
+    /// brokers. The scenario tests that a broker compacts only the offsets below the last recovery point that it has
+    /// successfully written to that file (docs/design/storage.md).
     private func compactWhileCheckpointsFail() {
         advance(milliseconds: 1_000...2_000)
         let brokers = inSync

@@ -26,16 +26,16 @@ extension TargetedTieringScenario {
         verifyRecords()
     }
 
-    /// Tests that the replicas keep their local copies of the remote segments that the leader deletes
+    /// Tests that the replicas keep their local segments while the leader deletes the remote copies of these segments
     /// (docs/design/tiered-storage.md).
     ///
-    /// The test disables tiered storage, so that the leader starts to delete the remote segments, and then enables
-    /// tiered storage again. Meanwhile, one replica is down, and appends to `__remote_log_metadata` are being retried.
-    /// The test has three rounds:
+    /// The test stops one follower, and disables tiered storage. The leader then announces in `__remote_log_metadata`
+    /// that it will delete the remote segments, and deletes them. The test delays one of these two steps by making
+    /// appends to that topic fail. During the delay, it enables tiered storage again.
     ///
-    /// - Round 1 kills the replica, and delays the metadata record in which the leader announces the deletion.
-    /// - Round 2 kills the replica, and delays the deletion itself.
-    /// - Round 3 pauses the replica, and delays the deletion itself.
+    /// - Round 1 kills the follower, and delays the announcement.
+    /// - Round 2 kills the follower, and delays the deletion.
+    /// - Round 3 pauses the follower, and delays the deletion.
     func enableDuringDeletion() {
         let (replicas, outsider) = moveReplicasOffOneBroker()
         let (admin, metadataTopic) = (workload.admin, Identifier.remoteLogMetadataTopic)
@@ -107,9 +107,11 @@ extension TargetedTieringScenario {
         verifyRecords()
     }
 
-    /// Elects a replica with an empty disk. The last remote segment contains a record of an aborted transaction, but
-    /// not the abort marker. The next commit of the same transactional ID must not commit the aborted record
-    /// (docs/design/tiered-storage.md).
+    /// Tests that an aborted transaction stays aborted when its abort marker is lost (docs/design/tiered-storage.md).
+    ///
+    /// The transaction's record is uploaded to the bucket, but the abort marker is only on the brokers' disks. A
+    /// replica with an empty disk then becomes the leader, so the marker is lost. Finally, a producer with the same
+    /// transactional ID commits a new transaction. That commit must not include the aborted record.
     func loseAbortMarker() {
         let recordEnd = abandonTransaction(length: .minutes(10))
         cluster.waitUntil("the transaction has timed out, and its record is only in the bucket") {

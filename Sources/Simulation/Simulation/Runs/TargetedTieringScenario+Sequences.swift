@@ -152,9 +152,11 @@ extension TargetedTieringScenario {
         verifyRecords()
     }
 
-    /// Deletes `__remote_log_metadata` and restarts all brokers, so that the metadata of the uploaded segments is lost.
-    /// The test checks that the brokers then stop uploading and deleting segments. They may resume only after a
-    /// DeleteRecords request has removed the records of the affected segments (docs/design/tiered-storage.md).
+    /// Tests that tiering stops when the metadata of the uploaded segments is lost (docs/design/tiered-storage.md).
+    ///
+    /// The test deletes `__remote_log_metadata` and restarts all brokers. It checks that the brokers no longer upload
+    /// or delete segments. To let the brokers resume, the test then sends a DeleteRecords request for all records whose
+    /// segment metadata was lost.
     func deleteMetadataTopic() {
         waitUntilAllIsRemote()
         let lostEnd = committedEnd

@@ -129,9 +129,9 @@ extension MetadataDraft {
 }
 
 extension BrokerRegistration {
-    /// Returns true if the broker's replica of `partition` is assigned to a log directory that the broker has not
-    /// registered. An offline directory does not count as missing, because the directory may return with its data
-    /// (docs/design/storage.md).
+    /// Returns true if the broker's replica of `partition` is assigned to a log directory that the broker's
+    /// registration does not list. Returns false if the registration lists the directory as offline, because an offline
+    /// directory may come back with its data (docs/design/storage.md).
     func lacksDirectory(of partition: PartitionImage) -> Bool {
         guard let directory = partition.directory(on: id) else { return false }
         guard directory != .unassigned, directory != .migrating else { return false }

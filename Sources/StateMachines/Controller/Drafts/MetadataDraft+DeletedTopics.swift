@@ -18,9 +18,11 @@ extension MetadataDraft {
         setState(key, toParts: parts, in: ConfigResource(deletedTopic: topic))
     }
 
-    /// Stores a serialized value in the configs of `resource`, which stands for a deleted topic or a cluster mirror.
-    /// Each element of `parts` goes into its own config: `<key>.0`, `<key>.1` and so on. If the previous value had more
-    /// parts, the extra configs are removed.
+    /// Stores a serialized value in the cluster metadata, as configs of a deleted topic or a cluster mirror
+    /// (`resource`).
+    ///
+    /// The elements of `parts` become the configs `<key>.0`, `<key>.1` and so on. If the previous value had more parts,
+    /// this method removes the leftover configs.
     mutating func setState(_ key: String, toParts parts: [String], in resource: ConfigResource) {
         var index = 0
         while index < parts.count || image.config("\(key).\(index)", of: resource) != nil {
@@ -46,19 +48,19 @@ extension MetadataDraft {
         if image.topic(id) == nil { removeState(ConfigResource(mirroredTopic: id)) }
     }
 
-    /// Removes a topic from its cluster mirror before the topic is deleted. If the topic can be undeleted later and has
-    /// not failed over, this method keeps the topic's mirror state. That state includes the offsets to which a failover
-    /// would truncate the topic (the cut).
+    /// Removes a topic from its cluster mirror before the topic is deleted. This method keeps the topic's mirror state
+    /// if the deletion can be undone and the topic has not failed over. After an undelete, a failover needs that state
+    /// to know the offsets to which it must truncate the topic's logs.
     mutating func retainMirrorState(ofDeletedTopic id: TopicID) {
         let resource = ConfigResource(mirroredTopic: id)
         guard var state = image.mirroredTopic(id)?.state, state.phase != .stopped,
             image.deletedTopic(id) != nil
         else { return removeState(resource) }
-        // The mirror has one shared timestamp (`cutTime`) for the latest computation of its topics' failover offsets.
-        // That timestamp keeps advancing, but the failover offsets of a deleted topic are no longer updated. The
-        // deleted topic therefore needs its own copy of the current timestamp.
+        // The topics of a mirror share one timestamp (`cutTime`), which says when their failover offsets were last
+        // computed. The mirror will keep advancing that timestamp, but will no longer compute offsets for the deleted
+        // topic. So store the timestamp's current value in the topic's own state.
         //
-        // If a planned failover is in progress, it continues without the deleted topic.
+        // Also take the topic out of a planned failover that is in progress.
         if state.isInCut {
             state.cutTimeMs = image.cutTime(ofMirror: state.mirrorName)?.rawValue ?? -1
             state.isInCut = false

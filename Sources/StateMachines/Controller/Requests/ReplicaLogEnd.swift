@@ -51,20 +51,22 @@ public struct ReplicaLogEnd: Hashable, Sendable {
         return endOffset > other.endOffset
     }
 
-    /// Returns true if this replica is a safe and better choice as leader than `other`. This replica need not be an
-    /// eligible leader replica.
+    /// Returns true if it is safe and better to elect this replica as leader instead of `other`. The result can be true
+    /// even if this replica is not an eligible leader replica.
     ///
-    /// A longer log is not enough, because a later leader epoch may consist of uncommitted records that conflict with
-    /// committed records (Raft, figure 8). The log must also meet one of these conditions:
+    /// This replica's log must be longer than the log of `other`. However, the additional records may be uncommitted,
+    /// and may conflict with committed records (Raft, figure 8). For that reason, one of these conditions must hold
+    /// too:
     ///
-    /// - It has committed records that `other` lacks.
-    /// - It contains all records of `other`, and cannot have missed a DeleteRecords request that `other` has applied.
+    /// - This log has committed records that `other` lacks.
+    /// - This log contains all records of `other`, and shows no sign of having missed a DeleteRecords request.
     func supersedes(_ other: ReplicaLogEnd) -> Bool {
         guard isLonger(than: other) else { return false }
         let common = commonEnd(with: other)
         if highWatermark > common ?? other.endOffset { return true }
-        // After a deletion, the logs may have no offset left at which they can be compared. A log that has records from
-        // the last leader agrees with that leader's log, so it cannot conflict with committed records.
+        // If old records have been deleted, the two logs may have no offset in common, so they cannot be compared. In
+        // that case, accept this log if it has records from the partition's most recent leader. This log then matches
+        // that leader's log, so it cannot conflict with committed records.
         let hasNoOverlap = max(startOffset, other.startOffset) >= other.endOffset
         let containsOther =
             other.endOffset == .zero || common == other.endOffset
@@ -72,12 +74,13 @@ public struct ReplicaLogEnd: Hashable, Sendable {
         return containsOther && !mayHaveMissedDeletion(appliedBy: other)
     }
 
-    /// Returns true if this log may have missed a DeleteRecords request that `other` has applied. That can happen
-    /// because DeleteRecords does not wait for a replica that is not eligible to become the leader.
+    /// Returns true if this log may have missed a DeleteRecords request that `other` has applied. A replica that is not
+    /// eligible to become the leader can miss such a request, because DeleteRecords does not wait for it.
     ///
-    /// The sign of a missed request is a lower log start offset than in `other`. However, retention can cause the same
-    /// difference, because each replica applies retention independently. This method therefore returns false if this
-    /// log has records from the last leader, because those records may be committed.
+    /// The method suspects a missed request if this log starts at a lower offset than `other`. The suspicion can be
+    /// wrong, because each replica also applies retention independently. A wrong suspicion must not cost committed
+    /// records. So the method returns false if this log has records from the partition's most recent leader, which may
+    /// be committed.
     private func mayHaveMissedDeletion(appliedBy other: ReplicaLogEnd) -> Bool {
         startOffset < other.startOffset && !hasRecordsOfLastLeader
     }

@@ -54,8 +54,8 @@ struct DeletedTopicCopies {
     /// The replicas with which a partition is restored.
     struct Election {
         let leader: BrokerID
-        /// The ISR of the restored partition. A replica is in this ISR if its log ends at the same point as the
-        /// leader's log, and if the replica has applied every DeleteRecords request.
+        /// The ISR that the partition gets when its deleted topic is restored. The ISR consists of the replicas that
+        /// have the same log end as the leader and have applied every DeleteRecords request.
         let isr: [BrokerID]
         let leaderCopy: Copy
     }

@@ -123,9 +123,9 @@ extension ClusterHealthData {
         }
         switch broker.reachability {
         case .reachable, .notProbed:
-            // Rely on the broker to report that its advertised address is unreachable. The health checks that run
-            // inside a node (for its metrics or its built-in console) do not connect through the advertised address, so
-            // these checks cannot detect the failure themselves.
+            // Check whether the broker itself has reported that its advertised address is unreachable. This report is
+            // needed when the health checks run inside a node, for example for its metrics or its built-in console. In
+            // that case, the health checks never connect to the advertised address, so they would miss the failure.
             guard case .observed(let node)? = nodes[broker.id],
                 let reason = node.advertisedAddressFailure
             else { return nil }

@@ -72,8 +72,8 @@ extension NodeHealthData {
         // directories reject writes, the node's health data does not show which partitions are affected.
         let rejectsAllWrites = directories.allSatisfy { $0.state == .offline || $0.isExhausted }
         let release = uploadedTopic.map { [Remedy.releaseUploadedSegments(of: $0)] } ?? []
-        // Suggest a lower retention only if no local segments are known to be in tiered storage. For a tiered topic, a
-        // lower retention would also delete the records in remote storage.
+        // If the node has a tiered topic with uploaded segments, suggest deleting their local copies instead of
+        // lowering the retention. A lower retention would also delete that topic's records in remote storage.
         let deletions: [Remedy] = [.purgeDeletedTopics] + (release.isEmpty ? [.lowerRetention] : [])
         return directories.flatMap { directory -> [HealthFinding] in
             guard directory.state != .offline else {
@@ -148,10 +148,13 @@ extension DirectoryHealthData {
     private static let lowShare = 0.10
     /// The minimum free bytes and inodes that a broker needs to accept appends and to roll a segment.
     private static let freeMin: (bytes: Int64, inodes: Int64) = (1 << 20, 8)
-    /// The number of free bytes that is sufficient even if it is only a small share of the disk.
+    /// The amount of free space that can be enough even if it is only a small percentage of the disk.
     ///
-    /// A disk with this much free space is not reported as nearly full if the node's partition logs are also smaller
-    /// than the free space. In that case, other files use most of the disk, so a shorter retention would not help.
+    /// The health check does not report a disk as nearly full if both of these conditions hold:
+    ///
+    /// - At least this many bytes are free.
+    /// - The node's partition logs take up no more bytes than are free. Other files then use most of the disk, so a
+    ///   shorter retention would not help.
     private static let sufficientFreeBytes: Int64 = 10 << 30
 
     /// True if less than `lowShare` of the disk is free, but the free space is still at least `sufficientFreeBytes`. In
@@ -168,8 +171,9 @@ extension DirectoryHealthData {
         state == .offline || inodeLevel != .ample || byteLevel(logBytes: logBytes) != .ample
     }
 
-    /// True if the inodes, and not the bytes, are the likely cause of a write that has run out of space. The file
-    /// system returns the same error in both cases, so this property compares the free shares of inodes and bytes.
+    /// True if a "no space" error is probably caused by a lack of inodes rather than a lack of bytes. The file system
+    /// returns the same error for both causes, so this property compares the percentage of free inodes with the
+    /// percentage of free bytes.
     private var lacksInodes: Bool {
         guard let inodes, let bytes else { return false }
         return inodes.freeShare < min(Self.lowShare, bytes.freeShare)

@@ -59,12 +59,12 @@ extension ClusterHealthData {
         }
     }
 
-    /// The voters that the quorum cannot rely on in an election, because they are inactive or have a broken connection
-    /// to another voter. All remaining voters can connect to each other.
+    /// The voters that the quorum cannot rely on in an election. The set contains the inactive voters. For each broken
+    /// connection between two voters, the set also contains at least one of these two voters. As a result, all voters
+    /// outside the set can connect to each other.
     ///
-    /// An election needs connections in both directions: a candidate must connect to a majority, and that majority must
-    /// then connect to the elected leader. If the connection between two voters is broken in either direction, the
-    /// result therefore contains one of the two voters.
+    /// A connection counts as broken even if only one direction fails, because an election needs both directions: a
+    /// candidate connects to a majority, and that majority then connects to the elected leader.
     var unreliableVoters: Set<BrokerID> {
         var excluded = inactiveVoters
         var pairs = voterLinks.map { [$0.source, $0.target.id] }

@@ -85,9 +85,11 @@ extension MirrorHealthData {
             partitions: progress.topics.filter { names.contains($0.name) }.flatMap(\.partitions))
     }
 
-    /// Reports an unfinished failover, or otherwise the problems that the mirror's coordinator has listed. If the
-    /// source cluster is unreachable, this method omits the coordinator's problems, because `sourceFinding` already
-    /// reports their cause.
+    /// Returns a warning if the mirror is stalled. The mirror is stalled if a failover has not finished, or if the
+    /// mirror's coordinator reports problems.
+    ///
+    /// The coordinator's problems cause no warning here while the source cluster is unreachable, because
+    /// `sourceFinding` already reports that outage.
     private func stallFinding(_ progress: Progress) -> HealthFinding? {
         let stopping = topics(in: .stopping)
         guard stopping.isEmpty else {

@@ -86,8 +86,10 @@ extension ClusterHealthData {
         ]
     }
 
-    /// True if at least one node is known not to be running, and no request to any node has timed out. A timeout makes
-    /// the value false, because the node that did not respond may still be running with intact metadata.
+    /// True if at least one node is known to be down, and no request to any node has timed out.
+    ///
+    /// The health check suggests a quorum recovery only if this value is true. A node whose request has timed out may
+    /// still be running with intact metadata, and a recovery may then be unnecessary.
     private var hasOnlyAbsentNodes: Bool {
         let brokerFailures = brokers.compactMap { broker -> FailureEvidence? in
             switch broker.reachability {

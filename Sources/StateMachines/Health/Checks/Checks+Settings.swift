@@ -1,7 +1,8 @@
 internal import Model
 
-/// The health checks for the settings that determine the number of replicas. If the operator has accepted a risk by
-/// choosing these settings, the finding about that risk has only the severity `note`.
+/// The health checks for the replication settings of brokers and topics. A risky setting, such as a replication factor
+/// of 1, may be the operator's deliberate choice. It is therefore reported only with the severity `note`, unless it is
+/// a broker setting that blocks clients.
 extension ClusterHealthData {
     var settingFindings: [HealthFinding] {
         excessiveSettingFindings + topicSettingFindings + rackFindings

@@ -13,16 +13,18 @@ package enum FailureEvents {
         case request
         case task
         case configuration
-        /// The log event is not counted as a failure, because the associated `HealthCheck` already reports the cause of
-        /// the event. That health check reports the cause for as long as the cause exists.
+        /// The log event does not count as a failure, because the given health check already reports the underlying
+        /// problem until that problem is resolved.
         case check(HealthCheck)
         /// The log event reports a fatal failure. The node's process exits after it has logged the event.
         case exit
     }
 
-    /// A request counts as failed if the node has not responded within this time. The time is shorter than the
-    /// default request timeout of clients. It is longer than a failover takes. It is also longer than a group
-    /// coordinator waits by default between two partition assignments of a group.
+    /// A request counts as failed if the node has not responded within this time. The value is shorter than the default
+    /// request timeout of clients, but longer than these normal delays:
+    ///
+    /// - The duration of a failover.
+    /// - The default interval at which a group coordinator recomputes a group's partition assignment.
     package static let stallTime = Duration.seconds(20)
 
     private static let table: KeyValuePairs<Place, String> = [

@@ -1,8 +1,11 @@
 package import Model
 
 /// The information that the operator must review before confirming a recovery of the metadata quorum
-/// (docs/design/quorum.md). It lists the brokers that wait for the confirmation. It also lists the committed records
-/// that these brokers have removed from their partition logs and kept on disk for the operator.
+/// (docs/design/quorum.md):
+///
+/// - The brokers that are waiting for the confirmation.
+/// - The committed records that these brokers no longer serve. The brokers have removed the records from their
+///   partition logs, but keep a copy on disk.
 package struct RecoveryConfirmation: Sendable {
     /// The brokers that are waiting for the operator to confirm the recovery of the metadata quorum. These brokers
     /// delete no records until then.

@@ -35,8 +35,9 @@ package struct StopSafety: Sendable {
     ) {
         (self.cluster, self.lostNodes) = (cluster, lostNodes)
         self.caughtUpVoters = caughtUpVoters.subtracting(lostNodes)
-        // If `observingNode` is set, that node's readiness probe is checking whether nodes can be stopped safely. The
-        // probe does not contact the other brokers, so it assumes that every unfenced broker is running.
+        // Determine which brokers are running. Normally, a broker must be both unfenced and reachable. A node's
+        // readiness probe (`observingNode` is set) does not contact other brokers, so it counts every unfenced broker
+        // as running.
         let running = cluster.brokers.filter {
             !$0.isFenced && ($0.reachability == .reachable || cluster.observingNode != nil)
         }

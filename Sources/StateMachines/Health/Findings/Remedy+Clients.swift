@@ -16,8 +16,9 @@ extension Remedy {
             case .task, .configuration:
                 "correct the cause; the events \(failure.name) in the log of \(node) have the details"
             }
-        // The node may have logged a remedy with the failure. Omit that remedy if it mentions data loss. The remedy is
-        // a single string, so its safe actions cannot be separated from the actions that discard data.
+        // The node may have logged advice for the operator together with the failure (`failure.remedy`). Omit that
+        // advice entirely if it mentions data loss. The advice is a single string, so this code cannot extract only the
+        // steps that keep all data.
         let logged = failure.remedy.flatMap { $0.contains(lossLabel) ? nil : keepingData($0) }
         return (logged.map { [$0] } ?? []) + [keepingData(general)]
     }

@@ -51,9 +51,8 @@ package struct LogGrowth: Hashable, Sendable {
         retained += other.retained
     }
 
-    /// Adjusts the estimated time until the disk is full (`capacity.timeLeft`) for the effect of retention. If
-    /// retention will stop the growth of the logs before the disk is full, the result has no `timeLeft`. Otherwise the
-    /// result is `capacity` unchanged. The method assumes that files other than the logs keep growing.
+    /// Returns `capacity`, but removes its prediction of a full disk (`timeLeft`) if retention will prevent the disk
+    /// from filling up. This check assumes that retention limits only the logs, and that all other files keep growing.
     package func applied(to capacity: Capacity) -> Capacity {
         guard let timeLeft = capacity.timeLeft, timeLeft > .zero, retained < appended else {
             return capacity

@@ -86,8 +86,8 @@ extension MirrorHealthData.Topic {
         // The lag is unknown if the source cluster is unreachable, because the last known end offsets of the source
         // partitions may be outdated.
         lag = isSourceReachable ? topic.partitions.map(\.lag).total : nil
-        // A negative `lagMs` means that the partition is not being copied. In that case, estimate the lag as the time
-        // since the mirror last computed the offsets for a failover (`cutAge`). At that time, the partition was up to
+        // A negative `lagMs` means that the partition is not being copied. In that case, use `cutAge` as an estimate of
+        // the lag. `cutAge` is the age of the mirror's latest failover point, at which the partition was still up to
         // date with the source cluster.
         lagTime = topic.partitions.compactMap { partition -> Duration? in
             partition.lagMs < 0 ? cutAge : .milliseconds(partition.lagMs)

@@ -189,17 +189,20 @@ package struct FailingService: Hashable, Sendable {
     package let cause: String
 }
 
-/// One line of a node's report on records that are lost, missing, corrupt or set aside (docs/design/replication.md).
-/// Records are *set aside* when the node moves them out of a partition log instead of deleting them.
+/// A summary of one category of data problems on a node (docs/design/replication.md). Examples of categories are lost
+/// records, corrupt records, and *set-aside* records, which the node has removed from a partition log but still keeps
+/// on disk.
 ///
-/// The report has one line for each category (`impact`). `entries` is the number of incidents in that category.
+/// `impact` names the category, and `entries` counts its incidents. The node's report has one such line for each
+/// category.
 package struct SetAsideSummary: Hashable, Sendable {
-    /// The category of this line of the report:
+    /// The category of the incidents that this summary counts:
     ///
-    /// - `committed`, `possibly-committed`, `no-loss` or `lost`: How severe the removal or loss of the records is (see
-    ///   `SetAsideImpact`).
-    /// - `missing` or `corrupt`: The records are damaged and have not been repaired yet.
-    /// - `unconfirmed`: The broker deletes no records until an operator confirms a quorum recovery.
+    /// - `committed`, `possibly-committed`, `no-loss` or `lost`: Records were removed from a log or were lost. The
+    ///   value states the severity (see `SetAsideImpact`).
+    /// - `missing` or `corrupt`: Records are damaged and have not been repaired yet.
+    /// - `unconfirmed`: The metadata quorum was recovered, and an operator has not confirmed the recovery yet. Until
+    ///   the confirmation, the broker deletes no records.
     package let impact: String
     package let entries: Int
     package let bytes: Int64
@@ -234,10 +237,10 @@ package struct SetAsideSummary: Hashable, Sendable {
         }
     }
 
-    /// True if this summary reports that the broker has suspended all deletion of records after a quorum recovery. The
-    /// deletion resumes when the operator confirms the recovery (docs/design/quorum.md).
+    /// True if this line of the broker's report says that the broker deletes no records until the operator confirms a
+    /// quorum recovery (docs/design/quorum.md).
     ///
-    /// In such a summary, the property `entries` holds the number of log directories that the broker has not scanned
-    /// yet.
+    /// If the value is true, `entries` does not count incidents. Instead, it counts the log directories that the broker
+    /// has not scanned yet.
     var reportsDeletionHold: Bool { impact == "unconfirmed" }
 }

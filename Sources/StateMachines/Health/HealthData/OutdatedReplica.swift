@@ -1,10 +1,10 @@
 package import Model
 internal import TextFormats
 
-/// An outdated replica that is not currently rebuilding its log from the leader (decision 0350).
+/// A replica that needs to rebuild its log from the leader, but is not currently doing so (decision 0350).
 ///
-/// A replica becomes outdated if the leader's compaction removes tombstones or transaction markers before the replica
-/// has fetched them. The replica may then still contain records that were deleted or aborted.
+/// The replica is *outdated*: the leader's compaction removed tombstones or transaction markers before the replica had
+/// fetched them. As a result, the replica may still contain records that were deleted or aborted.
 package struct OutdatedReplica: Hashable, Sendable {
     package let partition: TopicPartition
     /// The reason why the replica is not being rebuilt.

@@ -51,8 +51,8 @@ package struct QuorumHealthData: Sendable {
     /// The time without a fetch after which a replica is considered absent. A running replica fetches at least every
     /// 500 ms.
     package static let fetchTimeout = Duration.milliseconds(1_500)
-    /// The time without a metadata fetch after which a node counts as having stopped working. This limit is longer than
-    /// `fetchTimeout`, which a working node on an overloaded machine can exceed.
+    /// A node is considered down if it has not fetched metadata for this long. The limit is longer than `fetchTimeout`,
+    /// because a working node on an overloaded machine can pause for longer than `fetchTimeout`.
     private static let silenceMax = Duration.seconds(5)
     /// How long a fetching voter may stay behind the high watermark before it no longer counts as active.
     private static let lagTimeout = Duration.seconds(5)

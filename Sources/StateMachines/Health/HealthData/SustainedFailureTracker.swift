@@ -1,7 +1,7 @@
 package import Model
 
-/// A series of failures of one listener, API, partition or background task. The health checks report the series,
-/// because the failures are frequent and have continued for a long time.
+/// A series of failures that is frequent enough, and has lasted long enough, for the health checks to report it. All
+/// failures in the series belong to the same listener, API, partition or background task.
 package struct SustainedFailure: Hashable, Sendable {
     package let scope: Failure.Scope
     package let name: String
@@ -16,11 +16,11 @@ package struct SustainedFailure: Hashable, Sendable {
 /// The state machine that decides which of a node's failures have lasted long enough to be reported (decision 0518). It
 /// works for failures of any cause.
 ///
-/// The tracker groups failures by component, such as one listener or one API, and by *origin*, which is the party that
-/// is probably at fault. A series of failures with the same component and origin is a *streak*.
+/// Each failure has a component, such as one listener or one API. It also has an *origin*: the party that is probably
+/// at fault. Repeated failures with the same component and the same origin form a *streak*.
 ///
-/// During a streak, the tracker also counts all of the component's attempts, such as connections or requests. It
-/// reports the streak only if a minimum share of these attempts fails. Each origin has its own minimum share.
+/// The tracker reports a streak only if the component's failure rate during the streak reaches a threshold. The rate is
+/// the share of attempts, such as connections or requests, that fail. The threshold depends on the origin.
 package struct SustainedFailureTracker: Sendable {
     /// How long a series of failures must last before it is reported. A normal failover takes less time. The series
     /// must also have at least `countMin` failures.
@@ -53,8 +53,8 @@ package struct SustainedFailureTracker: Sendable {
         var count = 0
         var hosts: Set<String> = []
         var share: RecentShare
-        /// The number of failed requests that `recordRequests` has not subtracted yet. That method receives the total
-        /// number of requests, and subtracts the failed requests to get the number of successful requests.
+        /// The number of failed requests that `recordRequests` still has to subtract from the total request count. The
+        /// subtraction gives the number of successful requests.
         var uncountedRequests = 0
     }
 
@@ -170,9 +170,11 @@ extension SustainedFailureTracker.Streak {
         }
     }
 
-    /// True if this series of failures must be reported. If the node itself is at fault, a single failure is enough,
-    /// unless the failure is a failed connection to a listener. In all other cases, the failures must be frequent
-    /// enough and must have lasted long enough.
+    /// True if this series of failures must be reported. Normally, the failures must be frequent enough and must have
+    /// lasted long enough.
+    ///
+    /// A failure that the node itself has caused is reported at once. This exception does not apply to failed
+    /// connections to a listener.
     fileprivate var isSustained: Bool {
         if failure.origin == .node, failure.scope != .listener { return true }
         return hasRequiredShare && count >= SustainedFailureTracker.countMin

@@ -43,16 +43,16 @@ public struct LogManifest: Hashable, Sendable {
     /// order.
     public var spans: [LogSpan] { body[head.body.claimed] + head.recentSpans }
 
-    /// The position after the last batch that the log must contain according to the manifest's body. The body is the
-    /// part of the manifest file that lists the log's older batches. The value is nil if the body requires no batches.
+    /// The position at which the last batch listed in the manifest's body ends, or nil if the body lists no batches.
+    /// The body is the part of the manifest file that lists the log's older batches.
     public var bodyEnd: LogPoint? { body[head.body.claimed].last?.end }
 
-    /// Records in the manifest that the log is synced up to the end of `last`. That position may be lower than the
+    /// Records in the manifest that the log is synced up to the end of `last`. This position can be lower than the
     /// previously recorded position.
     ///
     /// The manifest lists the synced batches as spans, which are runs of consecutive batches. This method adds the new
-    /// spans to the fixed-size head of the manifest file. If the head is full, the newest spans are omitted until the
-    /// rest of the file is rewritten.
+    /// spans to the head of the manifest file, which has a fixed size. If they do not all fit, the newest spans stay
+    /// unlisted. A later rewrite of the file's body, which holds the older spans, makes room for them.
     ///
     /// - Parameter earlier: Returns the log's spans that end after the given point and before the end of `last`.
     public mutating func claim(upTo last: LogSpan, earlier: (_ after: LogPoint?) -> [LogSpan]) {
@@ -64,11 +64,12 @@ public struct LogManifest: Hashable, Sendable {
         head.unlistedEnd = max(head.unlistedEnd, last.end.offset)
     }
 
-    /// Removes the segments whose base offset is below `segment` from the manifest's list of segments that the log must
-    /// contain.
+    /// Removes the segments whose base offset is below `segment` from the manifest, so that the log is no longer
+    /// required to contain them.
     ///
-    /// The manifest describes the log's older batches in its body, and the newer batches in its head. This method
-    /// updates only the body. Call `claim(upTo:earlier:)` afterwards to update the head.
+    /// The manifest has two parts: the body lists the log's older batches, and the head lists the newer batches. This
+    /// method removes entries only from the body. The caller must then update the head by calling
+    /// `claim(upTo:earlier:)`.
     public mutating func withdraw(below segment: Offset) {
         let claimed = head.body.claimed
         let count = body[claimed].prefix { $0.end.segment < segment }.count
@@ -95,8 +96,10 @@ public struct LogManifest: Hashable, Sendable {
         (body, head.body) = (spans, reference)
     }
 
-    /// Discards the manifest's body. The manifest has two parts: the body describes the log's older batches, and the
-    /// head describes the newer batches. Call `claim` afterwards to update the head.
+    /// Discards the manifest's body, which is the list of the log's older batches.
+    ///
+    /// The manifest's head lists the newer batches, and this method leaves that list unchanged. The caller must update
+    /// it afterwards with `claim(upTo:earlier:)`.
     public mutating func dropBody() { replaceBody([], at: ManifestHead.BodyReference()) }
 
     /// Returns true if the positions and the offsets of the spans ascend.

@@ -80,10 +80,10 @@ public struct LocatedSpan: Hashable, Sendable {
         if case .sparse(let digest) = kind { digest } else { nil }
     }
 
-    /// Returns true if `batch` can be part of this run of batches, judging by its offsets, size and leader epoch. This
-    /// method does not check the hash in `digest`.
+    /// Returns true if the offsets, the size and the leader epoch of `batch` fit this span (a sequence of adjacent
+    /// batches). This method does not verify the span's hash (`digest`).
     ///
-    /// - Parameter point: The place in the log at which the batch starts. It must lie within this run of batches.
+    /// - Parameter point: The place in the log at which the batch starts. It must lie within this span.
     public func permits(_ batch: RecordBatchHeader, at point: LogPoint) -> Bool {
         guard batch.baseOffset >= point.offset, batch.nextOffset <= end.offset,
             point.position + batch.sizeInBytes <= end.position
@@ -176,11 +176,12 @@ public struct SegmentSpans: Hashable, Sendable {
         all.append(LogSpan(kind, end: point))
     }
 
-    /// Truncates this list of spans (runs of batches) at `point`. The caller must then call `setAborted` to recompute
-    /// the hashes of the aborted transactions.
+    /// Truncates this list of spans at `point`. Each span describes a sequence of adjacent batches. A span also stores
+    /// a hash of its aborted transactions, which the caller must recompute afterwards with `setAborted`.
     ///
-    /// - Parameter removedDigest: Needed only if `point` splits a span that has offset gaps. Pass the sum of the hashes
-    ///   (`LogSpan.digest(of:)`) of the batches that are cut off that span. Pass nil to mark the rest of that span as
+    /// - Parameter removedDigest: Used only if `point` lies inside a span that has offset gaps. Such a span stores the
+    ///   sum of its batches' hashes (`LogSpan.digest(of:)`). Pass the sum for the batches that the truncation removes
+    ///   from the span, so that this method can subtract it. If the value is nil, the shortened span becomes
     ///   `unverified`.
     public mutating func truncate(to point: LogPoint, removedDigest: UInt64?) {
         guard let span = span(at: point.position) else { return }

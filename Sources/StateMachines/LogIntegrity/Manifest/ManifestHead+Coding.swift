@@ -92,10 +92,11 @@ extension ManifestHead.BodyReference {
         claimed = first..<end
     }
 
-    /// Encodes `spans` (runs of record batches) as the body of a log's manifest file.
+    /// Encodes `spans` as the body of a log's manifest file. Each span describes a sequence of adjacent record batches.
     ///
-    /// - Returns: The encoded body, and a `BodyReference` with the body's checksum and span count. The reference's
-    ///   range of valid spans (`claimed`) covers all of `spans`. The reference's file position is left at zero.
+    /// - Returns: The encoded bytes, and a `BodyReference` that describes them. The reference holds the checksum and
+    ///   the number of spans, and marks all spans as valid (`claimed`). It does not hold the body's position in the
+    ///   file yet.
     public static func encode(_ spans: [LogSpan]) -> (reference: Self, bytes: SharedBytes) {
         var writer = ByteWriter(capacity: spans.count * LogSpan.encodedSize)
         for span in spans { span.encode(to: &writer) }

@@ -31,9 +31,8 @@ public struct ManifestHead: Hashable, Sendable {
     }
     /// The base offset of the newest segment that has been at least partly synced since the log's latest truncation.
     ///
-    /// This segment can be newer than the segment of `syncedPoint`, which is the end of the synced batches that the
-    /// manifest file lists. The reason is that `ManifestHead` has a fixed size, and cannot always list all newly synced
-    /// batches.
+    /// `ManifestHead` has a fixed size, so it sometimes has no room to list the newest synced batches. `syncedPoint`
+    /// covers only the listed batches, and can then lie in an older segment than `lastSyncedSegment`.
     public var lastSyncedSegment = Offset.zero
     /// The earliest offset that consumers may read.
     public var startOffset = Offset.zero
@@ -51,12 +50,14 @@ public struct ManifestHead: Hashable, Sendable {
     /// True if this log was rebuilt, which means that it was copied from the leader to replace the replica's previous
     /// log. The broker must then keep the previous log's files for an operator instead of deleting them.
     public var isRebuilt = false
-    /// The end offset of the batch that directly follows the log's latest offset gap, or zero if the log has had no
-    /// gap. The log updates this value before it writes a batch after a gap. The value tells recovery that the gap is
-    /// valid, even if the manifest does not list the batch yet.
+    /// The offset up to which log recovery accepts offset gaps in batches that the manifest does not list yet. The
+    /// value is zero if the log has had no gap.
+    ///
+    /// Before the log writes a batch that follows a gap, it raises this value to the end offset of that batch.
+    /// Otherwise, recovery after a crash would mistake the gap for damage.
     public var gapEnd = Offset.zero
-    /// Log recovery accepts every offset gap below this offset as valid. Recovery accepts such a gap even if the
-    /// manifest has no information about the batches before and after the gap.
+    /// The offset below which the manifest's list of batches may be incomplete. Log recovery cannot verify the offset
+    /// gaps in that part of the log, so it accepts all of them as valid.
     public var unlistedEnd = Offset.zero
     /// The offset range in which a compaction or a repair has begun to replace segments. The manifest may still
     /// describe the old segments, so recovery does not compare the segments in this range with the manifest.

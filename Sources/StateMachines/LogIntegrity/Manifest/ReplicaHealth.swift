@@ -8,10 +8,10 @@ public struct ReplicaHealth: Hashable, Sendable {
     public struct Loss: Hashable, Sendable {
         /// The highest log end offset that the log is known to have had before it lost records.
         public var provenEnd: Offset
-        /// The first offset of the records that are readable but may differ from the leader's records, or nil if the
-        /// log has no such records. These unreliable records end at the offset `provenEnd`.
+        /// The start of a range of records that are readable but may differ from the leader's records, or nil if the
+        /// log has no such range. The range ends at `provenEnd`.
         ///
-        /// Any state that is derived from these records is unreliable too. A follower keeps these records until it has
+        /// State that was computed from these records may be wrong too. A follower keeps the records until it has
         /// replaced its log with a copy of the leader's log.
         public var unreliableOffset: Offset?
         /// True if the journal of the log directory was missing or corrupt. In that case, the log may have been longer
@@ -51,9 +51,9 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// The offset ranges of the lost segments and the corrupt batches that log recovery has found and left in place, in
     /// ascending order. Ranges below the log start offset are omitted.
     public var damagedRanges: [DamagedRange]
-    /// The corrupt offset ranges that the log scrubber, a background task, is checking or repairing. A range enters
-    /// this list when a read or the scrubber finds it. A range from `damagedRanges` enters this list when its repair
-    /// begins. Ranges below the log start offset are omitted.
+    /// The corrupt offset ranges that the log scrubber, a background task, is checking or repairing. A range is added
+    /// when a read or the scrubber detects corruption. A range that log recovery has found (`damagedRanges`) is added
+    /// only when its repair begins. Ranges below the log start offset are omitted.
     public var corruptRanges: [CorruptRange]
     /// The offset gaps between segments that recovery could not verify because the log had no manifest, in ascending
     /// order. Each gap may be a lost segment. Only a comparison with another replica can show that no records were lost
@@ -97,9 +97,9 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// Returns the most serious reason to replace this log with a copy of the leader's log (a rebuild), or nil if the
     /// log needs no rebuild.
     ///
-    /// - Parameter isCompacted: True if the topic is compacted. In a topic without compaction, an offset gap in the
-    ///   fetched records may mean that the leader has lost records. Such a gap is therefore no reason to copy the
-    ///   leader's log.
+    /// - Parameter isCompacted: True if the topic is compacted. A follower that fetches records with an offset gap may
+    ///   have missed tombstones that the leader has compacted away. This is a reason for a rebuild only in a compacted
+    ///   topic. In any other topic, the gap may mean that the leader has lost records.
     public func rebuildCause(isCompacted: Bool) -> RebuildCause? {
         if isRepairedByRebuild, !damagedRanges.isEmpty || !corruptRanges.isEmpty { return .damage }
         if loss?.unreliableOffset != nil { return .unreliableRecords }
@@ -114,8 +114,9 @@ public struct ReplicaHealth: Hashable, Sendable {
             .reduce(unreliableEnd ?? .zero, max)
     }
 
-    /// True while the log scrubber is repairing a range of the log, or has not yet tried to repair one of the
-    /// `damagedRanges`. The replica must not rejoin the ISR while the value is true.
+    /// True while the log scrubber, a background task, is repairing a part of the log. Also true while damage that log
+    /// recovery has found is waiting for the scrubber's check. The replica must not rejoin the ISR while the value is
+    /// true.
     public var isBeingRepaired: Bool {
         corruptRanges.contains { range in
             guard range.isSuspected else { return !range.isUnrepaired }
@@ -125,10 +126,12 @@ public struct ReplicaHealth: Hashable, Sendable {
 
     /// Returns the first damaged offset range at which a read from `offset` must stop.
     ///
-    /// - Parameter isReadCommitted: True for a `read_committed` consumer. If the marker of a transaction may be in a
-    ///   damaged range, such a consumer must already stop at the first record of that transaction.
-    /// - Parameter stopsAtGaps: True to also stop at each offset gap where a segment may have been lost
-    ///   (`unconfirmedGaps`). A `read_committed` consumer then cannot read the records before the gap either.
+    /// - Parameter isReadCommitted: True for a `read_committed` consumer. A damaged range can hide the commit or abort
+    ///   marker of a transaction. For this consumer, the range is extended back to the first record of that
+    ///   transaction.
+    /// - Parameter stopsAtGaps: True to also treat an offset gap as damaged if a lost segment may have caused the gap
+    ///   (`unconfirmedGaps`). For a `read_committed` consumer, the range of such a gap is extended back to the start of
+    ///   the log.
     public func firstUnreadableRange(from offset: Offset, isReadCommitted: Bool, stopsAtGaps: Bool)
         -> CorruptRange?
     {

@@ -21,8 +21,9 @@ public struct RecoveryEvidence: Sendable {
         /// Recovery leaves all damage in place, even corrupt batches at the end of the log, because no other replica
         /// can supply these batches.
         case keepAll
-        /// Recovery truncates the log at the first corrupt batch above the recovery point. Any intact replica then has
-        /// a longer log than this replica, so a leader election prefers the intact replica.
+        /// Recovery truncates the log at the first corrupt batch above the recovery point. The truncation makes this
+        /// log shorter than the log of an intact replica. A leader election prefers the longer log, and so chooses the
+        /// intact replica.
         case endAtCorruption
         /// Recovery truncates the log at the first damaged batch or at the first offset gap, whichever comes first.
         /// Raft requires this behavior.
@@ -69,19 +70,19 @@ public struct SegmentExamination: Hashable, Sendable {
     public let fileSize: Int?
     /// The base offset of the next segment, or nil for the last segment.
     public let nextSegment: Offset?
-    /// The ranges of batches that the log's manifest file lists for this segment. The segment must contain these
-    /// batches. If the manifest lists no batches for the segment, the value has a single empty range.
+    /// The batches that the segment must contain according to the log's manifest file, as a list of ranges. If the
+    /// manifest expects no batches in the segment, the list consists of one empty range.
     public let claims: SegmentSpans
     /// True if recovery can accept the segment without reading its batches.
     public let isTrusted: Bool
     /// The offset from which recovery must read and verify the segment's batches.
     public let scanStart: Offset
-    /// The offset up to which recovery accepts offset gaps between batches. The batch after a gap must end at or below
-    /// this offset. This rule applies only to batches that the log's manifest file does not list.
+    /// The limit for offset gaps between batches that the log's manifest file does not list. When recovery finds a gap
+    /// before such a batch, it accepts the gap only if the batch ends at or below this offset.
     public let gapEnd: Offset
     /// The offset below which all batches of the log are known to have been synced to disk. Batches at higher offsets
-    /// may exist only in the page cache. Recovery therefore rewrites those batches in place, so that the next sync
-    /// makes them durable.
+    /// may exist only in the page cache. Recovery writes these batches again, with the same bytes at the same file
+    /// position, to make sure that the next sync stores them on disk.
     public let provenEnd: Offset
     /// The offset below which the batches are known to have been durable. Invalid bytes below this offset are
     /// corruption, and cannot be a torn write.

@@ -19,11 +19,11 @@ public struct RecoveryPlanner: Sendable {
 
     /// The offset below which the indexes, the leader epochs and the producer state are durable.
     public let recoveryPoint: Offset
-    /// The highest log end offset that a completed sync is known to have made durable.
+    /// The highest offset up to which the log is known to have been synced to disk.
     ///
-    /// The checkpointed high watermark is not used for this value, because the high watermark can be above the synced
-    /// records. That can happen in a topic with `flush.before.ack=false`, in a follower that is catching up, and in a
-    /// log that Apache Kafka wrote.
+    /// The checkpointed high watermark is no evidence of a sync, because records below the high watermark can still be
+    /// unsynced. That happens in a topic with `flush.before.ack=false`, in a follower that is catching up, and in a log
+    /// that Apache Kafka wrote.
     public let provenEnd: Offset
     /// One entry for each segment, in segment order. An entry tells log recovery whether to read the segment, from
     /// which offset, and what the segment must contain.
@@ -54,9 +54,10 @@ public struct RecoveryPlanner: Sendable {
         evidence.wasCleanShutdown && head.map { $0.syncedPoint.offset <= recoveryPoint } != false
     }
 
-    /// True if recovery treats missing bytes in the middle of the log as damage, even if they could be unsynced writes
-    /// that a power failure has lost. This applies to a metadata log without a manifest. Without the manifest, recovery
-    /// cannot tell which bytes were synced.
+    /// True if recovery must treat all missing bytes in the middle of the log as damage. Normally such bytes can be
+    /// harmless, because a power failure can discard writes that were never synced. The value is true for a metadata
+    /// log that has no manifest file. The manifest records which bytes were synced, so without it recovery cannot tell
+    /// the two cases apart.
     private var distrustsHoles: Bool { head == nil && evidence.policy == .endAtAnyDamage }
 
     private func examineSegments() -> [SegmentExamination] {
@@ -66,9 +67,9 @@ public struct RecoveryPlanner: Sendable {
         if let end = head?.syncedPoint, end == LogPoint(startOf: end.segment),
             !files.contains(where: { $0.base == end.segment })
         {
-            // The log can have later segments that the manifest does not list, because the manifest has limited space
-            // for recent batches. An interrupted compaction may then have merged the empty segment `end.segment` into
-            // an earlier segment. In that case, do not add the empty segment, because it no longer exists.
+            // Do not add the empty segment if an interrupted compaction has merged it into an earlier segment. Such a
+            // merge is possible only if later segments exist. The manifest has limited space, so its last segment is
+            // not always the log's last segment.
             let index = files.count { $0.base < end.segment }
             let wasMerged = index < files.count && head?.swapRange?.contains(end.segment) == true
             if !wasMerged { files.insert((end.segment, nil), at: index) }
@@ -93,8 +94,8 @@ public struct RecoveryPlanner: Sendable {
         }
     }
 
-    /// Returns true if recovery accepts a segment although the log's manifest file does not list that segment. Such a
-    /// segment may have offset gaps without being corrupt.
+    /// Returns true if the log's manifest file does not list the segment, but recovery still accepts the segment as
+    /// part of the log. Recovery does not treat offset gaps in such a segment as corruption.
     ///
     /// - Parameter base: The segment's base offset.
     private func isAdopted(_ base: Offset) -> Bool {
@@ -113,14 +114,16 @@ public struct RecoveryPlanner: Sendable {
 
     // MARK: Planning
 
-    /// Checks the leftover segments, which are old segments that the log had deleted but that have reappeared after a
-    /// crash. The manifest no longer lists these segments. They may never have been synced, so they may be truncated or
-    /// damaged. In that case, the log loader must remove all leftover segments before it calls `plan`.
+    /// Checks whether the log loader must remove leftover segments before it calls `plan`.
     ///
-    /// Call this method only if the manifest's list of older segments (the manifest body) is valid.
+    /// A leftover segment is an old segment that was deleted and is no longer in the manifest, but has reappeared after
+    /// a crash. It can be truncated or damaged, because it may never have been synced. If any leftover segment is
+    /// truncated or damaged, the loader must remove all leftover segments.
+    ///
+    /// Call this method only if the part of the manifest that lists the older segments (the manifest body) is valid.
     ///
     /// - Parameter scans: The result of scanning each segment, in the same order as `examinations`.
-    /// - Returns: The offset below which the log loader must remove all segments, or nil if no segment must be removed.
+    /// - Returns: The offset below which the log loader must remove all segments, or nil if it need not remove any.
     public func endOfIncompleteLeftovers(_ scans: [SegmentScan]) -> Offset? {
         let end = firstClaimedSegment
         guard let head, head.isTiered || end <= head.startOffset,
@@ -192,8 +195,9 @@ public struct RecoveryPlanner: Sendable {
     /// the other replicas.
     private func doubts(about plan: RecoveryPlan) -> [RecoveryBranch] {
         guard let head else {
-            // Without a manifest file, the log start offset comes from the checkpoint file. That offset may be outdated
-            // after an unclean shutdown, so a lost manifest is then a reason to suspect lost records.
+            // The log has no manifest file, so recovery takes the log start offset from the checkpoint file. After an
+            // unclean shutdown, that offset may be outdated, and recovery cannot rely on it to detect missing records.
+            // Suspect a loss in that case if the log used to have a manifest.
             let isSuspect = !evidence.wasCleanShutdown || plan.unconfirmedOffsets != nil
             return evidence.isManifestLost && isSuspect ? [.manifestLost] : []
         }
@@ -228,9 +232,11 @@ public struct RecoveryPlanner: Sendable {
             return
         }
         if first.fileSize == nil || evidence.policy == .endAtAnyDamage {
-            // Records are missing at the start of the log. If all segment files are missing, truncate the log at the
-            // first lost offset. Otherwise, this is a metadata log that lacks only its first segments. That case needs
-            // no action, because Raft itself detects a gap between the metadata snapshot and the log.
+            // Records are missing at the start of the log. There are two cases:
+            //
+            // - All segment files are missing. Truncate the log at the first lost offset.
+            // - The log is a metadata log, and only its first segments are missing. Do nothing, because Raft itself
+            //   detects a gap between the metadata snapshot and the log.
             if first.fileSize == nil {
                 truncate(at: LogPoint(startOf: lost), .missingRangeCut, &plan)
             }
@@ -262,8 +268,9 @@ public struct RecoveryPlanner: Sendable {
         }
         let gap = scan.end.offset..<next
         if let lost = lostOffset(in: gap, after: scan) {
-            // If the next segment starts above every offset that is known to have been durable, a power failure may
-            // have caused the offset gap before that segment. In that case, truncate the log before the gap.
+            // Offsets are missing before the next segment. The log is known to have been synced only up to `provenEnd`.
+            // If the next segment starts above `provenEnd`, the missing offsets may be unsynced writes that a power
+            // failure has lost. In that case, truncate the log before the gap.
             guard next <= provenEnd else {
                 truncate(at: scan.end, isCorrupt ? .corruptionCut : .holeCut, &plan)
                 return isCorrupt || distrustsHoles

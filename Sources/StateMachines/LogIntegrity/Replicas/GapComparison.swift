@@ -26,13 +26,15 @@ public struct GapComparison: Sendable {
     /// The gap in which the log has lost records, or nil if no loss has been found.
     public private(set) var lostGap: Range<Offset>?
 
-    /// Creates a comparison of the local log with another replica's log. The comparison has not read any batch yet.
+    /// Creates a comparison that checks whether the local log's offset gaps come from compaction or from lost records.
+    /// The comparison uses the batches of another replica, which the caller passes to `process`.
     ///
-    /// - Parameter gaps: The offset gaps of the local log to examine, in ascending order. The other replica's log must
-    ///   start at or before the first gap.
+    /// - Parameter gaps: The offset gaps to check, in ascending order. The other replica's log must start at or before
+    ///   the first gap.
     /// - Parameter isCompacted: True if the topic or the local log is known to be compacted.
-    /// - Parameter committedEnd: An offset above all committed records. Compaction explains a missing record if a later
-    ///   record has the same key. The comparison searches for such later records up to this offset.
+    /// - Parameter committedEnd: An offset above all committed records. For each record that the local log lacks, the
+    ///   comparison searches up to this offset for a later record with the same key. If it finds such a record,
+    ///   compaction may have removed the earlier record.
     public init(gaps: [Range<Offset>], isCompacted: Bool, committedEnd: Offset) {
         self.gaps = gaps
         self.isCompacted = isCompacted

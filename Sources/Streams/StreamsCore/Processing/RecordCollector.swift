@@ -7,9 +7,9 @@ package struct InputRecord: Hashable, Sendable {
     package var timestamp: Int64
     package var key: [UInt8]?
     package var value: [UInt8]?
-    // This property is `@usableFromInline` for performance. The attribute requires a `public import` of the module that
-    // defines `RecordHeader`. The Swift compiler needs that public import to generate type-specific (specialized)
-    // versions of this module's generic code (docs/design/streams.md).
+    // The Swift compiler specializes this module's generic code only if the module has no `package import`
+    // (docs/design/streams.md). This file therefore uses a `public import` for `RecordHeader`. The attribute
+    // `@usableFromInline` is here to make that public import necessary.
     @usableFromInline package var headers: [RecordHeader]
 
     package init(

@@ -1,12 +1,12 @@
 package import StreamsCore
 
-/// The rules that resolve the regular expressions of a topology's sources to topics (docs/design/streams.md). This type
-/// performs no I/O.
+/// The rules that select the source topics of a Streams application that subscribes with regular expressions
+/// (docs/design/streams.md). This type performs no I/O.
 ///
-/// The topology of a streams group can neither contain regular expressions nor change while the group has members. The
-/// group's topology therefore lists a fixed set of source topics, the *declared* topics, which determine the number of
-/// tasks. The tasks also read every other topic that matches a regular expression, provided that the topic's partitions
-/// can be assigned to the existing tasks.
+/// The application sends its topology to the group coordinator. That topology cannot contain regular expressions, and
+/// it cannot change while the group has members. The application therefore sends a fixed list of topic names, the
+/// *declared* topics, which determine the number of tasks. If another topic matches a regular expression, the
+/// application reads that topic too, provided that its partitions can be assigned to the existing tasks.
 package struct SourceTopicResolver {
     /// Sorted topic names by sub-topology ID.
     package typealias Topics = [Int: [String]]

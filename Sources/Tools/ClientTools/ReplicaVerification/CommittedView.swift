@@ -10,8 +10,8 @@ struct CommittedView {
     /// A record that a `read_committed` consumer would see on one replica, but not on another replica.
     struct Mismatch: Hashable {
         let offset: Offset
-        /// The kind of the mismatch. True if the record at `offset` starts a transaction that is still open on this
-        /// replica. False if the record at `offset` is the latest value of its key on this replica.
+        /// True if the replicas disagree about an open transaction, whose first record is at `offset`. False if the
+        /// replicas disagree about the latest value of a key, which one replica has at `offset`.
         let isOpenTransaction: Bool
     }
 

@@ -6,23 +6,25 @@ internal import RemoteStorage
 internal import TieredBucket
 internal import ToolKit
 
-/// The step of `martlet tiered-storage take-over` that protects this cluster's records from the segments that the
-/// bucket's former owner has uploaded (docs/design/tiered-storage.md).
+/// The step of `martlet tiered-storage take-over` that makes this cluster ignore the segments that the bucket's former
+/// owner has uploaded (docs/design/tiered-storage.md).
 ///
-/// If two clusters have both continued a topic from the same remote segments, they can have different records at the
-/// same offsets and leader epochs. Without this step, a restarted leader would mistake the other cluster's segments for
-/// its own uploads that are missing from the remote log metadata.
+/// A restarted leader may find segments in the bucket that the remote log metadata does not list. The leader normally
+/// assumes that it has uploaded these segments itself. After a takeover, that assumption is unsafe: both clusters may
+/// have appended to the same topic, so the former owner's segments can have different records at the same offsets and
+/// leader epochs.
 struct ForeignSegments {
     let bucket: Bucket
     let admin: Admin
     let client: ClientConfiguration
     let host: ToolContext
 
-    /// Marks the segments that the bucket's former owner has uploaded as foreign in this cluster's remote log metadata.
-    /// This cluster then ignores these segments. The former owner must already be fenced.
+    /// Makes this cluster ignore segments that were uploaded by the cluster that previously owned the bucket. The
+    /// method gives these segments the status `foreign` in the remote log metadata. The previous owner must already be
+    /// fenced.
     ///
-    /// The method marks only the segments that are not in the metadata yet and that could replace a leader's local
-    /// records.
+    /// A segment is marked only if the metadata does not list it yet, and if a leader in this cluster could mistake the
+    /// segment for an upload of its own local records.
     func record() async throws(ToolFailure) {
         let topics = try await requireSuccess(await admin.listTopics())
         guard topics.contains(where: { $0.name == RemoteLogMetadataTopic.name }) else { return }
@@ -62,8 +64,9 @@ struct ForeignSegments {
                     + "\(partition), whose leader did not respond: \(error.description) Run martlet explain topic "
                     + "\(topic.name), and run the command again when the partition is available.")
         }
-        // Select only the unknown segments that this cluster could mistake for copies of its local records. A segment
-        // cannot be mistaken for such a copy if its leader epochs are lower than the epochs of the local records.
+        // `unknown` holds the segments that are in the bucket but not in this cluster's remote log metadata. Select the
+        // segments that this cluster could mistake for uploads of its own local records. That mistake is possible only
+        // if a segment reaches both the first offset and the first leader epoch of the local log.
         let foreign = unknown.filter {
             $0.endOffset >= localStart.offset && $0.lastEpoch >= localStart.leaderEpoch
                 && boundary?.excludes($0, of: number, localStart: localStart.offset) != true

@@ -30,14 +30,15 @@ struct IndexRepair {
         return inventory.segments.filter { !indexed.contains($0.name.segmentID) }
     }
 
-    /// Selects the segments that the repair adds to the remote log metadata. The candidates (`unindexed`) are in the
-    /// bucket but not in the metadata. The result has two kinds of segments:
+    /// Selects the segments that the repair adds to the remote log metadata. The choice depends on whether the bucket
+    /// has a deletion marker for the segment:
     ///
-    /// - Segments that are not marked as deleted and overlap `gaps`, the offset ranges that the metadata lacks.
-    /// - Segments that are marked as deleted and overlap no gap. The brokers then complete their deletion.
+    /// - A segment without a marker is added if it overlaps a gap. Outside the gaps, the segment is not needed, because
+    ///   its records are in the leader's local log or below the log start offset.
+    /// - A segment with a marker is added if it overlaps no gap, so that the brokers finish deleting the segment.
     ///
-    /// A segment that is not marked as deleted and overlaps no gap is not needed, because its records are in the
-    /// leader's local log or below the log start offset.
+    /// - Parameter unindexed: The segments that are in the bucket but not in the metadata.
+    /// - Parameter gaps: The offset ranges that the metadata lacks.
     static func selected(among unindexed: [StoredTopic.Segment], gaps: [Range<Offset>])
         -> [StoredTopic.Segment]
     {

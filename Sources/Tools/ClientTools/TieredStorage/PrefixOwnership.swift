@@ -86,9 +86,9 @@ struct PrefixOwnership {
         var owner = BucketOwner(
             clusterID: try await requireSuccess(await admin.describeCluster()).clusterID)
         owner.token = token
-        // Add the ownership token to the cluster config before writing the token to the bucket, so that the brokers
-        // already have the token when they read it from the bucket. The brokers later add their addresses to the object
-        // that names the bucket's owner.
+        // The random `token` proves that this cluster owns the bucket. Add the token to the cluster config before
+        // writing it to the bucket, so that the brokers recognize the token when they find it there. Each broker later
+        // adds its own address to the ownership record in the bucket.
         try await change(.append(BucketOwner.tokensConfigName, token))
         // The former owner may still have a write to the bucket in flight. That write can restore the former ownership,
         // so retry the takeover if necessary.

@@ -46,18 +46,19 @@ struct SegmentUndeletion {
         }
     }
 
-    /// The maximum number of segments that are examined to find the segment that contains an offset. Several segments
-    /// can contain the offset, because the uploads of different leaders can overlap.
+    /// The maximum number of segments that `segmentsWithMarkers` examines when it looks for the next segment. There can
+    /// be several candidates, because different leaders can upload segments with overlapping offsets.
     private static let overlappingSegmentsMax = 8
 
     let bucket: Bucket
     let entropy: any RandomSource
 
-    /// Returns the segments that follow the deleted segment `last`, up to the point at which every transaction that is
-    /// open at the end of `last` has its commit or abort marker. Returns nil if one of these markers is not in the
-    /// bucket.
+    /// Finds the segments that are needed to complete the transactions that are still open at the end of the deleted
+    /// segment `last`.
     ///
     /// - Parameter listed: The segments of the same partition that are not deleted, in ascending order.
+    /// - Returns: All segments after `last`, up to the segment in which the last of these transactions commits or
+    ///   aborts. Nil if the bucket lacks a needed segment.
     func segmentsWithMarkers(after last: StoredTopic.Segment, among listed: [ListedSegment])
         async throws(ToolFailure) -> [StoredTopic.Segment]?
     {

@@ -129,9 +129,10 @@ package enum TieredStorageCommand: Tool {
         /// conflict. Two segments conflict if they have different records at the same offset and leader epoch.
         ///
         /// - Parameters:
-        ///   - areDeleted: Selects the segments that are checked for conflicts. If true, the method checks only the
-        ///     segments that are marked as deleted. If false, the method checks only the other segments.
-        ///   - catalog: The remote log metadata. In a conflict, a segment that this metadata lists takes precedence.
+        ///   - areDeleted: True to look for conflicts among the segments that are marked as deleted. False to look for
+        ///     conflicts among the segments that are not marked as deleted.
+        ///   - catalog: The remote log metadata. If a conflicting segment is listed in this metadata, that segment is
+        ///     kept.
         private func readSelectedTopics(
             of segments: [ListedSegment], areDeleted: Bool = false,
             catalog: RemoteLogCatalog = RemoteLogCatalog()
@@ -239,8 +240,9 @@ package enum TieredStorageCommand: Tool {
                     "This cluster owns \(bucket.manager.store.url), so it cannot attach it read-only. Use --as-owner."
                 )
             }
-            // Make the bucket read-only for this cluster while the topics are recreated. This cluster takes over the
-            // bucket only afterwards, so that the former owner keeps the bucket if a topic cannot be recreated.
+            // Forbid this cluster to write to the bucket while the topics are being recreated. With `--as-owner`, this
+            // cluster becomes the bucket's owner only after all topics exist. If a topic cannot be recreated, the
+            // bucket thus still belongs to its previous owner.
             if !isOwner { try await ownership.makeReadOnly() }
             do throws(ToolFailure) {
                 try await create(plan.attachments)

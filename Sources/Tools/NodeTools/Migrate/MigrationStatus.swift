@@ -41,8 +41,8 @@ struct MigrationStatus: Sendable {
     /// Determines for each node whether it can be stopped safely.
     ///
     /// - Parameters:
-    ///   - acceptsDowntime: If true, permanent problems are ignored, and only temporary problems prevent stopping a
-    ///     node.
+    ///   - acceptsDowntime: If true, a node counts as safe to stop despite problems that waiting cannot solve, such as
+    ///     a partition with too few replicas. Temporary problems still make the node unsafe to stop.
     ///   - lostNodes: The nodes that are permanently gone.
     init(
         _ observation: MigrationObserver.Observation, acceptsDowntime: Bool = false,

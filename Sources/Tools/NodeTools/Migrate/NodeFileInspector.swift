@@ -139,7 +139,10 @@ struct NodeFileInspector: Sendable {
     }
 
     /// Returns an error finding if a stopped Martlet node has left a log directory that is not ready for Apache Kafka.
-    /// Kafka does not read the write-ahead journal, and does not start on a directory that has a `KafkaGuard`.
+    ///
+    /// A directory is not ready if some records are only in Martlet's write-ahead journal, which Kafka does not read.
+    /// It is also not ready if it still has the subdirectory with which Martlet keeps Kafka from starting
+    /// (`KafkaGuard`).
     private func journalFinding(in directory: String, among directories: [String]) -> HealthFinding?
     {
         do {

@@ -27,8 +27,8 @@ extension StatusReport {
             + (rest > 0 ? ["... and \(rest) more (see martlet doctor)"] : [])
     }
 
-    /// The informational findings about records that a broker has removed from a log but has kept on disk (set aside).
-    /// The list is empty if all such records are in the category `no-loss`, for example because they were repaired.
+    /// The informational findings about set-aside records, which a broker has removed from a log but has kept on disk.
+    /// The list is empty if none of these removals can have lost data, for example because the records were repaired.
     private var setAsideNotes: [HealthFinding] {
         let summaries = observed.observedNodes.flatMap(\.setAside)
         return summaries.allSatisfy { $0.impact == "no-loss" }

@@ -2,10 +2,11 @@ internal import Platform
 internal import ToolKit
 
 extension ChildProcess {
-    /// Starts a node of `martlet up`, which ends when this process ends. `exited` receives the node's exit code.
+    /// Starts a node as a child process of `martlet up`. The node is killed when `martlet up` exits. `exited` receives
+    /// the node's exit code.
     ///
-    /// The kernel kills the node when the thread that started the node exits (`HostProcess.endWithParent`). The node is
-    /// therefore started by the thread that waits for it.
+    /// The kernel kills the node as soon as its parent thread exits (`HostProcess.endWithParent`). To keep the parent
+    /// thread alive, this method uses a dedicated thread that starts the node and then waits for the node to exit.
     static func start(
         _ node: LocalClusterLayout.Node, program: String, overrides: [String],
         exited: @escaping @Sendable (Int32) -> Void

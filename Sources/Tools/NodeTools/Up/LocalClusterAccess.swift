@@ -29,9 +29,11 @@ struct LocalClusterAccess: Sendable {
     /// The file that contains `properties`, or nil if no such file was written.
     private var file: String?
 
-    /// Derives the client's security settings, and writes them to `client.properties` in the cluster's directory. If
-    /// the user has supplied the credentials with `--override`, the file is written only for a test fixture
-    /// (`--fixture`), whose directory is temporary.
+    /// Derives the security settings that a client needs, and writes them to `client.properties` in the cluster's
+    /// directory.
+    ///
+    /// The file is not written if the credentials come from the user's `--override` flags. The exception is a test
+    /// fixture (`--fixture`): its directory is temporary, so it gets the file in that case too.
     init(_ plan: LocalClusterLayout, overrides: [String], on host: ToolContext) throws(ToolFailure)
     {
         var nodeProperties = try host.properties(ofFile: plan.nodes[0].configuration)

@@ -1,7 +1,8 @@
 internal import Model
 
-/// The end offset and epoch of the metadata that each running broker has applied. This type compares these positions
-/// with the copy of the metadata log from which a quorum is recovered. It performs no I/O.
+/// The offset and epoch up to which each running broker has applied the metadata log. A quorum recovery rebuilds the
+/// quorum from one surviving metadata log. This type determines whether any broker has newer metadata than that log. It
+/// performs no I/O.
 struct BrokerMetadataPositions {
     private var ends: [BrokerID: OffsetAndEpoch] = [:]
     /// The reason why the latest query of each broker failed. A failure is ignored if the broker has also reported its
@@ -21,12 +22,13 @@ struct BrokerMetadataPositions {
 
     mutating func recordFailure(of broker: BrokerID, cause: String) { failures[broker] = cause }
 
-    /// Returns the brokers that have applied newer metadata than the metadata log from which the quorum is recovered.
-    /// That log ends at `end`. The broker with the newest metadata comes first.
+    /// Returns the brokers whose metadata is newer than `end`. The broker with the newest metadata comes first.
     ///
-    /// A broker with a later epoch counts as newer even if its offset is below `end`. A broker applies only committed
-    /// records. Its later epoch therefore shows that the last records of the metadata log were never committed, and
-    /// that a later leader has replaced them.
+    /// A broker with a later epoch than `end` counts as newer even if its offset is lower. Brokers apply only committed
+    /// records, so a later leader must have committed other records at that offset. The records from there up to `end`
+    /// were never committed.
+    ///
+    /// - Parameter end: The end of the metadata log from which the quorum is being recovered.
     func newer(than end: OffsetAndEpoch) -> [(broker: BrokerID, end: OffsetAndEpoch)] {
         ends.filter { $0.value.epoch > end.epoch || $0.value.offset > end.offset }
             .sorted { ($0.value.offset, $1.key) > ($1.value.offset, $0.key) }

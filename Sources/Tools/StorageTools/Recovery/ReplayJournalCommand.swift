@@ -53,10 +53,10 @@ struct ReplayJournalCommand {
         return ExitCode.success
     }
 
-    /// Throws if the command runs as root although the node ran as another user. The command creates indexes and
-    /// checkpoint files, and neither Kafka nor Martlet could start if root owned these files.
+    /// Throws if the command runs as root although the node ran as another user. The command would create indexes and
+    /// checkpoint files that root owns, and neither Kafka nor Martlet could then start as the node's user.
     ///
-    /// To find the node's user, this method reads the owner of a subdirectory that the node has created (`KafkaGuard`).
+    /// The node has created the subdirectory `KafkaGuard.name`, so the owner of that subdirectory is the node's user.
     private func checkUser(for directory: LogDirectory) throws(ToolFailure) {
         guard HostProcess.isRoot, directory.kafkaGuard.exists else { return }
         let path = PathName.join(directory.path, KafkaGuard.name)

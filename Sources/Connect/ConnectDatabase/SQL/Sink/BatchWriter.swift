@@ -1,12 +1,12 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// A writer of one batch of records to the database. The writer skips a rejected record only if the record itself has
-/// caused the error (docs/design/connect.md).
+/// A writer of one batch of records to the database. The writer skips a rejected record only if the fault is in the
+/// record itself (docs/design/connect.md).
 ///
-/// Some errors can also be caused by the table, for example by a trigger. The writer then looks for a *control record*,
-/// which is a later record of the batch that the same table accepts. If the batch has no control record, the writer
-/// stops at the rejected record.
+/// For some errors, the fault could also be in the table, for example in a trigger. The writer then tests the table
+/// with later records of the batch. If the table accepts one of these records (the *control record*), the table works,
+/// and the rejected record can be skipped. Otherwise the writer stops at the rejected record.
 struct BatchWriter {
     /// The first record that was neither written nor skipped, and the error that fails the task because of that record.
     typealias Stop = (index: Int, error: ConnectError)
@@ -14,11 +14,11 @@ struct BatchWriter {
     private let records: [SinkRecord]
     private let writer: TableWriter
     private let reporter: (any ErrantRecordReporter)?
-    /// After a table has rejected a record, the writer checks that the table still accepts other records. It does so
-    /// with trial writes, which are always rolled back.
+    /// For each table and statement kind, the index in `records` of the last record that passed a trial write. A trial
+    /// write is a write that is always rolled back.
     ///
-    /// For each table and statement kind, this dictionary holds the index in `records` of the record that last passed a
-    /// trial write. The next check starts with that record.
+    /// When a table rejects a record, the writer uses trial writes to check that the table still accepts other records.
+    /// The writer first tries the record at this index.
     private var controlIndexes: [TableWriter.Target: Int] = [:]
 
     init(_ records: [SinkRecord], writer: TableWriter, reporter: (any ErrantRecordReporter)?) {
@@ -65,9 +65,9 @@ struct BatchWriter {
                     index, ConnectError(.failed, message(for: cause, at: index), remedy: remedy)
                 )
             }
-            // The table has accepted a later record, in a test transaction that was rolled back. The rejected record is
-            // therefore probably at fault, and not the table. However, someone may have fixed the table just before
-            // that test, so try to write the rejected record once more.
+            // `hasControlRecord` has written a later record as a test, and has rolled that write back. The table
+            // accepted the later record, so the fault is probably in the rejected record. However, someone may have
+            // fixed the table just before the test, so try to write the rejected record once more.
             guard let repeated = try rejection(of: index..<index + 1) else { return nil }
             cause = repeated
             try checkMayBelongToRecord(cause, at: index)

@@ -37,9 +37,10 @@ final class SQLSinkConnector: VerifiableSink {
     }
 }
 
-/// The task of the SQL sink. The task commits each batch to the database before `put` returns, with one exception. If
-/// the database rejects a record and the task cannot determine yet whether the record or the table is the cause, that
-/// record and the records after it wait for the next batch.
+/// The task of the SQL sink. The task normally commits all records to the database before `put` returns.
+///
+/// The exception is a record that the database rejects. Either the record is bad, or the table rejects all records. If
+/// the task cannot tell yet which is the case, it postpones that record and all later records to the next `put` call.
 final class SQLSinkTask: SinkTask {
     private let settings: SinkSettings
     private let context: any SinkTaskContext
@@ -105,9 +106,10 @@ final class SQLSinkTask: SinkTask {
 
     /// Writes the records that the previous call has deferred, followed by `records`.
     ///
-    /// When a table rejects a record, either the record or the table is at fault. If the table accepts none of the
-    /// following records either, the cause is unknown. This method then defers the rejected record and all following
-    /// records to the next call. If the cause is still unknown in that call, the method throws.
+    /// A table can reject a record because the record is invalid, or because the table itself has a problem. The sink
+    /// can blame the record only after the table has accepted a later record. If the table accepts no later record,
+    /// this method defers the rejected record and all following records to the next call. If the same happens to a
+    /// record that was already deferred, the method throws.
     private func write(_ records: [SinkRecord], with writer: TableWriter) throws {
         let all = deferred + records
         var batch = BatchWriter(all, writer: writer, reporter: context.errantRecordReporter)

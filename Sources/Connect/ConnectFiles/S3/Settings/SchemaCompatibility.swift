@@ -15,8 +15,9 @@ enum SchemaCompatibility: String, CaseIterable {
     func project(_ data: SchemaAndValue, to target: Schema?) -> SchemaAndValue? {
         guard self != .never, let source = data.schema, let target, source.name == target.name
         else { return nil }
-        // Only FORWARD converts a value to an older schema. Unless version numbers show which schema is older, a target
-        // schema that lacks a field counts as older. By default, therefore, only FORWARD may drop fields.
+        // FORWARD converts values to an older schema, and the other modes convert values to a newer schema. If the two
+        // schemas have different version numbers, the numbers show which schema is older. Otherwise, dropping a field
+        // counts as a conversion to an older schema, so only FORWARD is allowed to drop fields.
         var dropsFields = self == .forward
         if let version = source.version, let targetVersion = target.version,
             version != targetVersion

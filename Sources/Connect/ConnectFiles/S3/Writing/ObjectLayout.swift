@@ -96,9 +96,10 @@ struct ObjectLayout {
         }
     }
 
-    /// Returns the key of the S3 object that starts with the record `first`. The key contains the topic name that the
-    /// record had before the transforms. A transform can route several topics to one topic name, so two records could
-    /// otherwise have the same topic name and offset.
+    /// Returns the key of the S3 object that starts with the record `first`.
+    ///
+    /// The key contains the record's original topic name, even if a transform has renamed the topic. A transform can
+    /// give several topics the same name, so keys with the new name could collide.
     ///
     /// - Parameter generation: A number that increases whenever the partition reuses its offsets, for example after the
     ///   topic was recreated. The key omits the number if it is 1.
@@ -145,11 +146,11 @@ struct ObjectLayout {
             + ["_rotations", connector, partition.description].joined(separator: directoryDelimiter)
     }
 
-    /// Returns the key of the small S3 object that identifies the latest record that the sink may have written for
-    /// `partition`. The sink uses this object to detect that old offsets now hold different records, for example after
-    /// the topic was recreated (see `PartitionGeneration`).
+    /// Returns the key of the small S3 object in which the sink records its progress in `partition`. The object
+    /// identifies the latest Kafka record that may have reached the bucket. If the partition now has a different record
+    /// at that offset, the offsets have been reused, for example by a recreated topic (see `PartitionGeneration`).
     ///
-    /// The key omits the connector's name, because a replacement connector must find the same object.
+    /// The key omits the connector's name, so that a new connector that replaces this connector finds the same object.
     func generationKey(of partition: SinkPartition) -> String {
         root
             + ["_rotations", "_latest", partition.description].joined(separator: directoryDelimiter)

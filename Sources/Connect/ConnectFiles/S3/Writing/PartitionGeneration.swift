@@ -18,11 +18,10 @@ struct PartitionGeneration {
     private let client: SinkBucket
     private var latest: (offset: Int64, fingerprint: UInt64)?
 
-    /// Reads the partition's state from the S3 object `key`. If the object does not exist, the sink has not stored any
-    /// record of the partition yet.
+    /// Reads the partition's state from the S3 object `key`. The state consists of the generation number (`number`),
+    /// and the offset and fingerprint of the latest record that the sink has stored.
     ///
-    /// The state identifies the latest stored record. The state also contains a counter (`number`) that increases
-    /// whenever the partition reuses its offsets.
+    /// A missing object means that the sink has not stored any record of the partition yet.
     init(key: String, client: SinkBucket) throws(ConnectError) {
         (self.key, self.client) = (key, client)
         guard let object = try client.perform({ s3 throws(ObjectStoreError) in try s3.object(key) })
@@ -43,9 +42,12 @@ struct PartitionGeneration {
         (number, latest) = (Int(stored), (offset, fingerprint))
     }
 
-    /// Detects whether the partition has reused its offsets, for example because the topic was recreated. Call this
-    /// method with the first record after the task has started or rewound. Returns true if the offsets were reused, so
-    /// that a new generation of object keys begins.
+    /// Returns true if the partition now uses old offsets for different records, for example because the topic was
+    /// recreated. In that case, this method also increments `number`, so that new S3 objects get different keys than
+    /// the existing objects.
+    ///
+    /// Call this method with the first record that the task receives after it has started or has rewound to an earlier
+    /// offset.
     mutating func resume(at record: SinkRecord, _ context: any SinkTaskContext) throws(ConnectError)
         -> Bool
     {

@@ -9,8 +9,9 @@ struct EncodedRecord {
     var directory: String
 }
 
-/// The S3 writer for one Kafka partition. It collects consecutive records into a batch, which has one object per
-/// directory and schema, and completes all objects of a batch together.
+/// The S3 writer for one Kafka partition. A *batch* here is a run of consecutive records that the writer uploads
+/// together. The writer creates one S3 object for each combination of target directory and schema in the batch. When a
+/// rotation rule such as `flush.size` ends the batch, the writer completes the uploads of all these objects.
 ///
 /// ```
 /// no batch ─append→ open ─a rotation rule applies→ closing ─all objects are complete→ no batch
@@ -49,13 +50,13 @@ final class PartitionWriter {
             (self.startTime, lastOffset) = (startTime, first.source.offset)
         }
 
-        /// Counts a record towards `flush.size`. The count belongs to this batch of S3 objects. `schema` is the schema
-        /// with which the sink writes the record.
+        /// Adds a record to the count that the sink compares with `flush.size`. `schema` is the schema with which the
+        /// sink writes the record.
         ///
-        /// - If the schema is new to the batch, the count restarts at this record. The S3 objects that follow a schema
-        ///   change therefore still contain `flush.size` records.
-        /// - If the schema changes back to an earlier schema of the batch, the count becomes the total number of
-        ///   records in the batch.
+        /// A schema change affects the count. Suppose that the batch starts with records of schema A:
+        /// - When schema B first appears, the count restarts, so that the S3 objects for B can reach `flush.size`
+        ///   records.
+        /// - If schema A then appears again, the restart is undone, and all records of the batch count.
         func count(_ record: SinkRecord, storedWith schema: Schema?) {
             let isLatest = schemas.last == .some(record.record.value.schema)
             if !isLatest, schemas.contains(schema) {
@@ -81,9 +82,9 @@ final class PartitionWriter {
     private let policy: RotationPolicy
     private var journal: RotationJournal?
     private var generation: PartitionGeneration
-    /// True once the writer has checked whether the partition has reused its offsets, for example because the topic was
-    /// recreated. If the offsets were reused, the writer increments the generation number in the S3 object keys. The
-    /// writer repeats the check if the offsets of the incoming records go back below `boundary`.
+    /// True once the writer has checked whether it needs a new generation number for the S3 object keys. A new number
+    /// is needed if the Kafka partition has different records at offsets that were already written to S3, for example
+    /// after the topic was recreated. The writer checks again if a record arrives with an offset below `boundary`.
     private var isGenerationChecked = false
     private var batch: OpenBatch?
     /// The first offset of the open batch or, if no batch is open, the offset that follows the last batch.
@@ -169,10 +170,11 @@ final class PartitionWriter {
                 || batch.byteCount >= RotationPolicy.bytesMax)
     }
 
-    /// Starts the upload of an S3 object whose first record is `first`. If the object's key is already in use, the
-    /// upload overwrites the existing object only if this sink wrote that object and the object also starts with
-    /// `first`. Otherwise this method appends the fingerprint (a checksum) of `first` to the new object's key
-    /// (docs/design/connect.md).
+    /// Starts the upload of an S3 object that begins with the record `first` (docs/design/connect.md).
+    ///
+    /// The object's metadata stores a checksum of that record. If the key already holds an object with the same
+    /// checksum, the upload overwrites that object. If the key holds any other object, the upload uses a different key,
+    /// which has the checksum as a suffix.
     private func openObject(startingWith first: SinkRecord, in directory: String)
         throws(ConnectError) -> ObjectUpload
     {

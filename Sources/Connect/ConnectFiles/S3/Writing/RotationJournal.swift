@@ -77,8 +77,9 @@ struct RotationJournal {
             remedy: Self.remedy)
     }
 
-    /// Removes all journal entries from memory. The writer calls this method when the partition has reused its offsets,
-    /// for example because the topic was recreated. The next call of `store` removes the entries from S3.
+    /// Removes all journal entries from memory. The next call of `store` removes them from S3 too. The writer calls
+    /// this method when new records have offsets that the partition has used before, for example because the topic was
+    /// recreated.
     mutating func removeAll() { (entries, knownEndOffset) = ([], 0) }
 
     /// Writes a batch to the journal unless it is already there, and removes the entries that overlap or follow it.

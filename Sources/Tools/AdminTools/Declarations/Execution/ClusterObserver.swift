@@ -68,9 +68,9 @@ struct ClusterObserver {
                 cluster.topics[topic]?.replicaCounts[index] = move.target.count
             }
         } catch .rejected(.clusterAuthorizationFailed, _) {
-            // Ignore the authorization failure. The replica count of a partition that is being reassigned may then be
-            // too high. That does no harm, because a client that may not list reassignments cannot change a replication
-            // factor either.
+            // The client lacks the permission to list reassignments, so the replica count of a partition that is being
+            // reassigned can stay too high. The wrong count is harmless, because this client also lacks the permission
+            // to change a replication factor.
         } catch {
             throw ToolFailure(error)
         }

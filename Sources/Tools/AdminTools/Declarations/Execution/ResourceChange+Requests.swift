@@ -56,17 +56,16 @@ extension ResourceChange {
     /// request.
     private static let assumedPartitions = 10
 
-    /// The estimated number of metadata records that the controller writes for this change, which limits how many
-    /// changes share one request. The value is nil if the change needs a request of its own.
+    /// The estimated number of metadata records that the controller writes for this change, or nil if the change needs
+    /// a request of its own. The tool uses the estimate to decide how many changes fit in one request.
     private var batchRecords: Int? {
         switch self {
         case .createTopic(let topic):
             1 + (topic.partitions?.value ?? Self.assumedPartitions) + topic.configs.count
         case .alterConfigs(_, let edits): edits.count
         case .createAcl, .deleteAcl: 1
-        // Count these changes as 0 records, so that `batchRecordsMax` never splits them into separate batches. The
-        // reassignments that change replication factors must run together, because they share the brokers' replication
-        // throttle.
+        // These changes must all run in one batch, because their reassignments share the brokers' replication throttle.
+        // Return a size of 0, so that the limit `batchRecordsMax` never splits the batch.
         case .removeThrottle, .changeReplicationFactor: 0
         case .addPartitions, .deleteTopic, .setPassword, .deleteCredentials, .alterQuotas: nil
         }

@@ -99,8 +99,8 @@ struct DeclaredUser: Equatable, Sendable {
     /// The SCRAM-SHA-512 login of a user.
     struct Login: Equatable, Sendable {
         let secret: Declared<SecretReference>
-        /// True if the `KafkaUser` resource names a Secret for the password, so that a missing password is an error. If
-        /// the resource names no Secret, Strimzi would generate the password.
+        /// True if the tool must report an error when it cannot find the user's password. This is the case if the
+        /// `KafkaUser` resource explicitly names the Kubernetes Secret that holds the password.
         let isPasswordRequired: Bool
         var password: DeclaredPassword?
     }

@@ -24,9 +24,9 @@ struct ObservedCluster: Sendable {
             SwitchFence { effectiveConfigs[$0] } == nil ? [] : SwitchFence.configNames
         }
 
-        /// The configs that are set on the topic, except for the configs that store the state of a reassignment, a
-        /// restore or a switch to a mirror cluster. `martlet export` and `martlet apply --prune` consider only these
-        /// remaining configs.
+        /// The topic's config overrides that `martlet export` and `martlet apply --prune` work with. The dictionary
+        /// omits the configs that store internal state, namely the state of a reassignment, a restore or a planned
+        /// failover.
         var declarableOverrides: [String: String] {
             let stateKeys = ThrottleMark.listKeys + fenceKeys
             return overrides.filter {

@@ -1,20 +1,20 @@
 internal import Balancing
 internal import Model
 
-/// The special entries in a topic's list of throttled replicas that show that `martlet apply` has set the replication
-/// throttle.
+/// The marker with which `martlet apply` recognizes the replication throttles that it has set itself.
 ///
-/// The entries refer to a partition that cannot exist, and name the brokers whose throttle rate the tool has set. A
-/// later run can therefore remove the throttle of an interrupted run without changing any other throttle.
+/// The marker consists of extra entries in a topic's list of throttled replicas. Each entry pairs an impossible
+/// partition number with a broker that the tool has throttled. If a run of the tool is interrupted, the next run reads
+/// the marker and removes only the tool's own throttles.
 enum ThrottleMark {
     static let listKeys = [ReassignmentThrottler.leaders, ReassignmentThrottler.followers]
     private static let prefix = "\(Int32.max):"
 
-    /// Returns the marker entries which record that `martlet apply` has set a throttle rate on `brokers`. The entries
-    /// belong in a topic's list of throttled replicas.
+    /// Returns the entries to add to a topic's list of throttled replicas, to record that `martlet apply` has throttled
+    /// `brokers`.
     ///
-    /// Each entry has the form `partition:broker`, with a partition number that cannot exist. The result always ends
-    /// with an extra entry that has an impossible broker ID, so the result is never empty.
+    /// Each entry has the form `partition:broker`, with the impossible partition number `Int32.max`. A final entry with
+    /// an impossible broker ID marks the topic as throttled even if `brokers` is empty.
     static func entries(for brokers: [BrokerID]) -> String {
         (brokers.map(\.rawValue) + [Int32.max]).map { "\(prefix)\($0)" }.joined(separator: ",")
     }
