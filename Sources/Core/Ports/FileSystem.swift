@@ -197,9 +197,10 @@ public protocol Flusher: AnyObject, Sendable {
 
     /// The time since which the pending fsyncs have made no progress, or nil if no fsync is pending. Thread-safe.
     ///
-    /// Normally, the value is the start time of the oldest running fsync. The pending fsyncs can also be waiting for a
-    /// blocking job (see `perform`), which may run fsyncs of its own. In that case, the value is the time at which the
-    /// job's latest fsync finished, or the job's start time if none has finished yet.
+    /// Normally, the value is the start time of the oldest running fsync.
+    ///
+    /// If the pending fsyncs are queued behind a work item from `perform`, the value is the time of that item's latest
+    /// progress. A work item makes progress when it starts, and whenever it completes an fsync of its own.
     var busySince: Instant? { get }
 
     /// Adds `count`, which may be negative, to the number of files that wait for a background sync. These files need no

@@ -13,8 +13,8 @@ package struct LatestValues: Sendable {
     /// The latest record that an open transaction has written for a key.
     private struct UncommittedRecord {
         let offset: Offset
-        /// True if this record's offset must be stored in `committed` when the transaction commits. False if the commit
-        /// must instead remove the record's key from `committed`, for example because the record is a tombstone.
+        /// True if this record becomes the tracked latest value of its key when the transaction commits. False if the
+        /// commit leaves the key without a tracked value, for example because the record is a tombstone.
         let isTrackedValue: Bool
     }
 

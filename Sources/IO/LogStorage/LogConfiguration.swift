@@ -26,16 +26,18 @@ public struct LogConfiguration: Hashable, Sendable {
     public var tracksProducers = true
     /// `producer.id.expiration.ms`: how long the state of an inactive producer is retained.
     public var producerExpiration: Duration = .hours(24)
-    /// True if the log must be treated as the only copy of its records. Opening such a log never truncates it to
-    /// recover from a loss of synced records, but throws `midLogCorruption` or `missingRecords`.
+    /// True if the log must be treated as the only copy of its records. If such a log has lost records that were
+    /// already synced, opening the log throws `midLogCorruption` or `missingRecords` instead of truncating the log.
     ///
     /// Set this value to true only for a log that has no offset gaps.
     public var isOnlyCopy = false
     /// Whether disk blocks are preallocated ahead of appends. This uses extra disk space but halves the sync time.
     public var reservesAhead = true
-    /// True if opening a log must allow for remote segments that the log's manifest file does not mention. Such
-    /// segments can exist if the manifest file was lost, or if the log comes from Apache Kafka, which writes no
-    /// manifest files. The setting has no effect once the log is open.
+    /// True if the node uses tiered storage. The value matters only when a log is opened without a manifest file, for
+    /// example a log that Apache Kafka has written.
+    ///
+    /// The manifest normally tells whether the log has remote segments. If the manifest is missing and this value is
+    /// true, the log assumes that the records below its first local segment may be in tiered storage.
     public var adoptsRemoteSegments = false
 
     public init() {}

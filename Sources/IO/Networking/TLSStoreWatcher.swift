@@ -29,9 +29,9 @@ final class TLSStoreWatcher: Sendable {
     /// Reads the key store and the trust store of `settings`.
     ///
     /// If the files are invalid, this method looks for a client or an HTTP server in this process that has the same
-    /// settings, and returns the stores that it loaded earlier. This fallback lets the process still create new
-    /// clients, for example for a Connect task. The fallback reports no error, because the existing client or server
-    /// already reports the invalid files.
+    /// settings. It returns the valid stores that this client or server is still using. The process can thus keep
+    /// creating new clients, for example for a Connect task. The method reports no error in that case, because the
+    /// existing client or server already reports the invalid files.
     func latestValidSnapshot(of settings: TLSSettings) throws(TLSError) -> TLSConfigSnapshot {
         do { return try TLSConfigSnapshot(settings) } catch {
             let inUse = entries.withLock { $0 }.compactMap { $0.context?.loaded }

@@ -25,8 +25,10 @@ public final class LinuxFile: PageCachedFile {
     private let isWatched = Atomic<Bool>(false)
     private let unchecked = Mutex(UnverifiedRanges())
     /// The byte ranges that were already in the file when this process opened it, and that have not been checked for
-    /// corruption yet. `markVerified` removes a range after the check. Closing the file evicts the ranges in
-    /// `unchecked` from the page cache, but does not evict the ranges in `inherited`.
+    /// corruption yet. `markVerified` removes a range after the check.
+    ///
+    /// These ranges stay in the page cache when the file is closed. They are therefore stored separately from
+    /// `unchecked`, whose ranges are evicted at that time.
     private let inherited = Mutex(UnverifiedRanges())
     /// True if the file has byte ranges that have not been checked for corruption yet. The properties `unchecked` and
     /// `inherited` store these ranges, each behind a lock. While this flag is false, the zero-copy send path can skip

@@ -64,9 +64,10 @@ extension RemoteStorageManager {
                         isOtherIndexed: isFirstIndexed || isSecondIndexed, offset: offset))
             }
         }
-        // First compare the new (`unindexed`) segments with the segments in the remote log metadata, and only then with
-        // each other. A new segment that conflicts with a segment in the metadata was uploaded by another cluster. The
-        // later comparisons skip that segment. Otherwise it could cause a valid new segment to be rejected.
+        // First compare each new segment with the segments that are already in the remote log metadata. A conflict here
+        // shows that another cluster uploaded the new segment. Then compare the new segments with each other, and leave
+        // out the other cluster's segments. This order keeps the other cluster's segments from causing the rejection of
+        // valid new segments.
         let ordered = overlaps.filter(\.isOtherIndexed) + overlaps.filter { !$0.isOtherIndexed }
         compare(ordered[...], foreign: [], after: [], completion: completion)
     }

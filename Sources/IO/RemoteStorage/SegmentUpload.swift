@@ -58,8 +58,8 @@ public struct SegmentUpload: Sendable {
     /// The number of bytes between two entries of the offset index. If this value is set and `log` is a file, the
     /// upload builds the offset index and the time index from the batches, so that the indexes match the batches.
     public var indexInterval: Int?
-    /// An additional check of each batch header, which the upload runs together with the CRC check. The check is used
-    /// only if the upload reads the batches from a file (see `log`).
+    /// An additional check that the upload runs on each batch header when it verifies the batch's CRC. The upload runs
+    /// these checks only if the source of the batches (`log`) is a file.
     public var headerCheck: (any BatchHeaderCheck)?
     /// Called if the upload finds a corrupt batch, with an offset that this batch should contain. The closure runs on a
     /// thread of the object store's client.

@@ -456,8 +456,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Waits until all leaders have reported their copy progress or until `deadline`, and then begins the failover. If
-    /// a report is missing, that partition is truncated to the offset that the mirror last stored in the metadata.
+    /// Begins the failover once all partition leaders have reported their copy progress, or at `deadline`. A partition
+    /// without a report is truncated to the offset that the mirror last stored in the metadata.
     private func stop(until deadline: Instant) throws(MirrorError) {
         guard let choice = FailoverChoice(rawValue: command.failoverChoiceCode) else {
             throw MirrorError("The failover choice \(command.failoverChoiceCode) is not supported.")

@@ -59,10 +59,10 @@ package struct RecoveredMetadata {
                 records.append(.registerBroker(broker))
             case .partition(let partition):
                 var recovered = try recover(partition, in: image, lostBrokers)
-                // The controller elects a partition's last known leader if all eligible replicas have lost their logs.
-                // A voter of the old metadata quorum is a bad choice for that election, because the voter may have lost
-                // its disk. So if the last known leader is such a voter, replace it with `survivor`, the node on which
-                // the quorum is being recovered.
+                // If all eligible replicas of a partition have lost their logs, the controller elects the last known
+                // leader. If that node was a voter of the failed metadata quorum, it may have lost its whole disk, and
+                // would be a bad leader. Instead, record `survivor` as the last known leader. `survivor` is the node on
+                // which the quorum is being recovered.
                 if let last = recovered.lastKnownElr?.first, formerVoters.contains(BrokerID(last)),
                     partition.replicas.contains(survivor.rawValue), !lostBrokers.contains(survivor),
                     recovered.eligibleLeaderReplicas?.contains(last) == true,
@@ -118,8 +118,8 @@ package struct RecoveredMetadata {
         // Handle a partition that has lost its last leader and all members of its ISR and ELR. If only one replica is
         // left, make that replica the next leader.
         //
-        // That replica may even be in sync, although the stored ISR does not list it. For example, a controlled
-        // shutdown of its node may have written an ISR change that removed the replica but was never committed.
+        // That replica does not necessarily lack records. The stored metadata can contain uncommitted changes, so the
+        // replica's removal from the ISR (for example in a controlled shutdown) may never have taken effect.
         var onlyCopy: Int32?
         if surviving.isEmpty, isLastLeaderLost, let topic = image.topic(TopicID(stored.topicID)) {
             unavailablePartitions.append(TopicPartition(topic.name, stored.partitionID))

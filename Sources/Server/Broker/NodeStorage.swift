@@ -31,8 +31,8 @@ final class NodeStorage {
 
     /// Reserves disk space in a log directory (`DiskReserve`).
     ///
-    /// If the disk is already full, this method reserves nothing. Opening the partition logs needs some free space, so
-    /// the method releases a part of the space that the node reserved in its previous run.
+    /// If the disk is already full, this method instead releases a part of the space that the node reserved in its
+    /// previous run. The node needs that free space to open the partition logs.
     private static func reserveSpace(
         in directory: LogDirectoryHandle, _ all: [LogDirectoryHandle], _ fileSystem: any FileSystem,
         _ log: Log, tailBytes: Int

@@ -16,9 +16,9 @@ struct PeerProbeSchedule {
     private struct State {
         /// The number of ticks since the first probe that has not succeeded, or nil after a successful probe.
         var failingTicks: Int?
-        /// The part of `failingTicks` that probes have spent connected to the peer and waiting for its response. A tick
-        /// is one `tickInterval`. The peer counts as unreachable once `failingTicks - waitingTicks` reaches the
-        /// timeout.
+        /// The number of ticks, out of `failingTicks`, in which a probe was connected to the peer and waited for a
+        /// response. Such a peer is probably just overloaded, so these ticks do not count toward declaring the peer
+        /// unreachable.
         var waitingTicks = 0
         /// The number of ticks since the last probe started.
         var ticksSinceProbe = PeerProbeSchedule.ticksBetweenProbes

@@ -93,9 +93,11 @@ final class PeerProber {
         targets = Dictionary(candidates.map { ($0.peer.id, $0) }) { $1 }
         let peers = PeerProbeSchedule.peers(
             of: node.configuration.nodeID, among: candidates.map(\.peer))
-        // Keep waiting for a broker that has accepted the connection but has not responded yet. Reporting such a slow
-        // broker as unreachable could cost it its partition leaderships. A slow voter is reported as unreachable,
-        // because a report about a voter changes nothing in the cluster.
+        // Do not time out the probe of a broker that has accepted the connection but is slow to respond. A broker that
+        // is reported as unreachable can lose its partition leaderships.
+        //
+        // Probes of quorum voters do time out. An unreachable voter is only reported by the health checks, and the
+        // cluster takes no action against it.
         let waiting = listener == .broker ? connections.filter(\.value.isEstablished) : [:]
         for peer in schedule.tick(peers: peers, waiting: Set(waiting.keys)) {
             if let target = targets[peer.id] { probe(target) }

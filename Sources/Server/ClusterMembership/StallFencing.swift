@@ -16,9 +16,8 @@ enum StallFencing: Equatable {
 
     /// Updates the state with the result of a check for stalled storage.
     ///
-    /// - Parameter isFenced: True if the broker is already fenced. If the storage is stalled, a fenced broker
-    ///   immediately asks to stay fenced. An unfenced broker first asks the controller to commit a metadata record, to
-    ///   confirm that the controller still works. Only after that commit does the broker ask to be fenced.
+    /// - Parameter isFenced: True if the broker is already fenced. While its storage is stalled, such a broker asks to
+    ///   stay fenced, without first testing whether the controller can commit metadata changes.
     mutating func storageChecked(isStalled: Bool, isFenced: Bool, hasActivePeer: Bool) {
         if isStalled, isFenced || self == .requestingFence {
             self = .requestingFence
@@ -29,10 +28,10 @@ enum StallFencing: Equatable {
         }
     }
 
-    /// Records that the controller has proved that it can still commit metadata changes.
+    /// Records that the controller has committed the test record that this broker requested in a heartbeat.
     ///
-    /// A broker with stalled storage wants to be fenced, but fencing requires a commit. So the broker first asks the
-    /// controller, in a heartbeat, to commit a test record. Call this method when that commit has succeeded.
+    /// A broker with stalled storage requests this test before it asks to be fenced. The test shows that the
+    /// controller's own disks are not stalled too, so that the fencing can take effect promptly.
     ///
     /// - Returns: True if the caller must now check again whether the storage is stalled.
     mutating func commitConfirmed() -> Bool {

@@ -122,12 +122,12 @@ final class MirroredOffsetWriter {
             if let current {
                 let offset = current.offset.rawValue
                 if offset == wanted.offset, current.metadata == wanted.metadata { continue }
-                // A group that already consumes the mirrored topic keeps its own offset if all of the following hold:
-                // - The offset is ahead of the offset that was copied from the source cluster.
+                // Keep the offset that an active group has committed in this cluster, if all of the following hold:
+                // - The offset is above the offset that was copied from the source cluster.
                 // - The offset is not beyond the point at which the failover truncates the log.
-                // - The offset is above `sharedEndOffset`, the point at which a failback found the two clusters' logs
-                //   to diverge. An offset up to that point may have been committed together with output records that
-                //   the failback has removed.
+                // - The offset is above `sharedEndOffset`, where an earlier failback found the two clusters' logs to
+                //   diverge. A commit at or below that point is unsafe to keep: the failback may have removed the
+                //   output records that the application wrote together with the commit.
                 let cut = state.partitions[Int(wanted.index)]
                 let isOwnProgress = offset > max(wanted.offset, cut.sharedEndOffset)
                 if hasMembers, isOwnProgress, offset <= cut.endOffset { continue }
@@ -149,9 +149,11 @@ final class MirroredOffsetWriter {
     private func lowerOffsetsBeyondCut(
         of topic: TopicImage, _ state: MirroredTopicState, in pass: Pass
     ) {
-        // In a failback, the topic is mirrored back to this cluster after an earlier failover. `rewindDivergentOffsets`
-        // then looks for offsets that were committed no later than the start of the failback. Use that start time as
-        // the commit time here, so that `rewindDivergentOffsets` still finds the offsets that this method changes.
+        // Choose the commit time of the lowered offsets. Normally it is the current time (nil). During a failback,
+        // which mirrors the topic back to this cluster, use the start time of the failback instead.
+        //
+        // `rewindDivergentOffsets` runs later in the failback, and may have to lower the same offsets further. That
+        // method ignores all offsets that were committed after the start of the failback.
         let isDivergent = state.phase == .logTruncation && state.failbackTimeMs >= 0
         let time = isDivergent ? Timestamp(state.failbackTimeMs) : nil
         moveOffsets(of: topic, state, time: time, in: pass) { _, index, current in

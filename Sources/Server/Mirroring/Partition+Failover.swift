@@ -15,14 +15,14 @@ extension Partition {
     /// The next transaction marker that the failover must append, or nil if the log needs no more markers. The failover
     /// appends these markers, in this order:
     ///
-    /// 1. One marker for each open transaction, which ends that transaction.
-    /// 2. A special marker that clears the log's producer state. This marker is needed only if a producer ID in the
-    /// mirrored records may also belong to a producer of this cluster. Without the marker, that local producer could be
-    /// fenced, or its batches could be mistaken for duplicates.
+    /// - One commit or abort marker for each open transaction.
+    /// - A special marker that clears the log's producer state. It is needed only if a mirrored record and a producer
+    ///   of this cluster could have the same producer ID. Without the marker, the local producer could be fenced, or
+    ///   its batches could be mistaken for duplicates.
     ///
-    /// A failover can also cancel a failback, which mirrors records back to the original cluster. If the failback has
-    /// not changed the log yet, the value is nil. The log's open transactions are local in that case, and this
-    /// cluster's transaction coordinators will end them.
+    /// The value is also nil if the mirror was started to copy the topic back to this cluster (a failback), but has not
+    /// changed the log yet. The log's open transactions then belong to this cluster's own producers, so this cluster's
+    /// transaction coordinators will end them.
     var nextFailoverMarker: (producer: ProducerID, epoch: Int16, marker: EndTransactionMarker)? {
         guard let mirror, !mirror.cut.keepsOwnRecords, let producers = log.producers else {
             return nil

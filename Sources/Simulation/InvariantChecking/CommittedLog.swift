@@ -53,12 +53,16 @@ struct CommittedLog {
         ends.append((epoch, end))
     }
 
-    /// Counts all offsets in `range` as committed if `range` ends in an offset gap of a mirrored log. Call this method
-    /// before appending the batches in `range`.
+    /// Handles a high watermark that lies inside an offset gap of a mirrored log. `range` holds the newly committed
+    /// offsets. If the leader's `log` has a gap at the end of `range`, this method counts the offsets in the gap as
+    /// committed too. Call this method before appending the batches in `range`.
     ///
-    /// The high watermark can lie inside such a gap. For example, a follower receives some records from an earlier
-    /// leader. The source cluster then removes these records by compaction, so the new leader's `log` gets a gap in
-    /// their place. The follower's log ends inside that gap, and limits the high watermark.
+    /// Such a high watermark can arise as follows:
+    ///
+    /// 1. A follower fetches some records from the leader.
+    /// 2. The source cluster removes these records by compaction.
+    /// 3. A new leader copies the compacted log, and gets a gap in place of the records.
+    /// 4. The high watermark advances only to the follower's log end offset, which lies inside the gap.
     mutating func includeMirroredGap(atEndOf range: Range<Offset>, in log: OnDiskLogView) {
         let gapStart = log.fingerprints(in: range).last?.nextOffset ?? range.lowerBound
         guard gapStart < range.upperBound, log.compactedEnd > range.upperBound,

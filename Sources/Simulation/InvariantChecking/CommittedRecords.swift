@@ -31,11 +31,11 @@ struct CommittedRecords {
         records.removeSubrange(firstIndex(from: offset)...)
     }
 
-    /// A copy of this value that behaves as if the records that `forget` has discarded had never been written.
+    /// A copy of these committed records in which the records that `forget(from:)` has discarded have no effect.
     ///
-    /// For example, suppose that `forget` has discarded the newer of two records with the same key. The original value
-    /// allows a replica to lack the older record, because compaction may have removed it. The copy requires the replica
-    /// to have the older record.
+    /// For example, a key has two records, and `forget(from:)` discards the newer record. `self` still allows a replica
+    /// to lack the older record, because compaction may have removed it. The copy requires the replica to have the
+    /// older record.
     var withoutForgottenKeys: CommittedRecords {
         var result = CommittedRecords()
         result.append(records)

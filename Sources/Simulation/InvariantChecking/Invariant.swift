@@ -76,9 +76,10 @@ public enum Invariant: String, CaseIterable, Sendable {
     case replicasKeepTheirLogs
     /// A restarted replica durably sets aside the records that it had at startup before it truncates them.
     case truncatedRecordsAreSetAside
-    /// Log recovery reports no data loss for a log that has suffered only crashes and power losses. A false report
-    /// makes the replica ineligible for leadership, so the other invariants would not notice the underlying bug in log
-    /// recovery.
+    /// Log recovery reports no data loss for a log that has suffered only crashes and power losses.
+    ///
+    /// The other invariants would not detect a false report. The report only stops the replica from becoming the
+    /// leader, so clients still see all records.
     ///
     /// This invariant does not apply to a mirrored, compacted partition after an unclean election, because the
     /// truncation of a follower's compacted log can cause a real loss.

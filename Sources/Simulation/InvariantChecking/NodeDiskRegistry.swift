@@ -26,9 +26,9 @@ final class NodeDiskRegistry {
     func markFsyncIgnored(_ node: BrokerID) {
         nodesIgnoringFsync.insert(node)
         guard let disk = disks[node] else { return }
-        // From now on, unsynced journal entries count as durable too. The cached log views were created with a journal
-        // view that shows only synced entries, so give them a new journal view. Do not discard the log views, because
-        // they also hold the batches that the node keeps in memory.
+        // From now on, the node's unsynced journal entries count as durable too. Each cached `OnDiskLogView` of the
+        // node still refers to an `OnDiskJournalView` that shows only synced entries, so replace that reference. Keep
+        // the `OnDiskLogView` itself, because it also holds the batches that the node has only in memory.
         for (key, log) in logs where key.node == node && key.directoryID == nil && !key.isDurable {
             log.journal = journal(on: disk, for: key)
         }

@@ -53,9 +53,9 @@ final class PartitionCheckState {
     var removedAtEpoch: [BrokerID: PartitionEpoch] = [:]
     /// For each node, the end offset of the records that were committed while the node was in the ISR.
     var replicatedEnds: [BrokerID: Offset] = [:]
-    /// For each node, the offset below which the node has durably stored the committed records as a follower. The value
-    /// is the largest high watermark of the follower below which all records are known to be synced. Unlike
-    /// `replicatedEnds`, it also advances while the node is outside the ISR.
+    /// For each node, the offset below which the node has fetched and synced the committed records as a follower. The
+    /// checker takes this offset from the follower's high watermark. Unlike `replicatedEnds`, the offset also advances
+    /// while the node is outside the ISR.
     var followedEnds: [BrokerID: Offset] = [:]
     /// The log directory in which each node's replica was last observed.
     var lastDirectories: [BrokerID: String] = [:]

@@ -22,9 +22,12 @@ extension PartitionInvariants {
             track.divergedReplicas[node] ?? Offset(.max))
         let start = max(after.logEndOffset, track.committed.start)
         guard start < intactEnd else { return }
-        // Allow one exception. An unclean election has discarded the records from `intactEnd` on, so the replica has
-        // truncated its log at that offset. If compaction had already removed the batches just below `intactEnd`, the
-        // truncated log ends below `intactEnd`, although the replica has lost no records.
+        // The replica seems to have truncated committed records. Do not report a violation if compaction explains the
+        // missing offsets, as follows:
+        //
+        // 1. Compaction removes the batches just below `intactEnd`.
+        // 2. An unclean election makes the replica truncate its log at `intactEnd`.
+        // 3. The log now ends at its last remaining batch, which is below `intactEnd`.
         if intactEnd == track.divergedReplicas[node], after.logEndOffset > after.logStartOffset,
             track.committed.records?.mayAllBeRemoved(in: start..<intactEnd) == true
         {

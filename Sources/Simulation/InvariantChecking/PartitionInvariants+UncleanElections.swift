@@ -56,14 +56,14 @@ extension PartitionInvariants {
     ) {
         guard !exempted.contains(leader) else { return }
         let inSyncEnd = track.replicatedEnds[leader] ?? .zero
-        // Compute the offset up to which the new leader must have records. Include the records that this broker fetched
-        // earlier as a follower (`followedEnds`). Do not include them after a reassignment or a topic deletion, because
-        // either event may have removed the broker's log.
+        // The new leader must still have the records that it replicated earlier, even while it was outside the ISR
+        // (`followedEnds`). However, a reassignment or a topic deletion may have removed the broker's log since then.
+        // After such an event, ignore `followedEnds`.
         let hasSameLog = !track.removedReplicas.contains(leader) && track.deletedAtEpoch == nil
         let replicatedEnd = max(inSyncEnd, hasSameLog ? track.followedEnds[leader] ?? .zero : .zero)
-        // Compare the record contents only below `inSyncEnd`. The new leader fetched any later records while it was
-        // outside the ISR. Its log may lack some of these records, because the old leader may have compacted them
-        // before that fetch.
+        // Compare the contents of only those records that were committed while the new leader was still in the ISR (the
+        // records below `inSyncEnd`). The new leader is allowed to lack some later records, because the old leader may
+        // have compacted them before the new leader fetched them.
         var kept = track.committed
         kept.rewind(to: keptEnd)
         let loss =

@@ -181,9 +181,9 @@ final class PartitionInvariants {
 
     private func checkLossIsExplained(on node: BrokerID, _ track: PartitionCheckState) {
         guard !track.isVolatile, !exempted.contains(node), !disks.wasCorrupted(node) else { return }
-        // In a mirrored log, a follower with an intact disk can report a loss after an unclean election. The election
-        // can make the follower truncate compacted records. These records may have been the only remaining values of
-        // their keys, so the follower reports a loss and rebuilds its log. It keeps reporting the loss until it has
+        // Allow one exception: a mirrored partition after an unclean election. Suppose that compaction has left only
+        // the newest record of a key, and the election makes a follower truncate that record. The follower now has no
+        // value for the key, although its disk is intact. It rebuilds its log, and reports lost records until it has
         // caught up with its leader.
         if track.hadUncleanElection, track.committed.sourceRecords() != nil { return }
         violations.report(

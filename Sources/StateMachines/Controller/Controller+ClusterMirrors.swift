@@ -15,12 +15,12 @@ extension Controller {
     /// mirrored logs. The source cluster may have assigned higher IDs to producers whose records were never mirrored.
     /// The margin avoids reusing these IDs.
     static let failoverProducerIDMargin: Int64 = 1_000_000_000
-    /// The range of mirrored producer IDs that the controller can skip after a failover. If the highest producer ID in
-    /// the mirrored logs is in this range, the controller allocates only higher IDs from then on, so that no ID is
-    /// reused.
+    /// The range of producer IDs in which the controller avoids reusing mirrored IDs. After a failover, the controller
+    /// looks at the highest producer ID in the mirrored logs. If that ID is in this range, the controller allocates
+    /// only higher IDs from then on.
     ///
-    /// A client of the source cluster can also choose a producer ID above this range. The controller does not skip past
-    /// such a high ID. Otherwise its allocations could reach the reserved IDs that start at
+    /// A client of the source cluster can choose its own producer ID above this range. The controller does not continue
+    /// from such a high ID, because it could then run into the reserved IDs that start at
     /// `ProducerID.firstSelfAssigned`.
     private static let skippedProducerIDs: Range<Int64> = 0..<1 << 61
     /// The highest leader epoch that a cluster mirror may request for a partition. The limit leaves enough epochs for
@@ -127,10 +127,10 @@ extension Controller {
                 if Self.skippedProducerIDs.contains(state.maxProducerID) {
                     draft.reserveProducerIDs(upTo: state.maxProducerID)
                 } else if state.maxProducerID >= 0 {
-                    // The highest mirrored producer ID is so large that the controller cannot continue its own IDs
-                    // above it without approaching the reserved IDs. A new producer may therefore get an ID that a
-                    // mirrored producer has used. The following value makes the partition leaders reset their producer
-                    // state, so that they do not confuse the two producers.
+                    // A mirrored producer has a very high ID. The controller cannot skip past that ID, so it may later
+                    // assign the same ID to a new producer. The partition leaders must not confuse the two producers. A
+                    // leader resets its producer state if it knows a producer ID below `firstUnassignedProducerID`, so
+                    // set that field above all IDs that the controller can assign.
                     state.firstUnassignedProducerID = ProducerID.firstSelfAssigned.rawValue
                 }
             }

@@ -189,11 +189,11 @@ public struct JournalState: Sendable {
         return syncedEnd
     }
 
-    /// Allows the journal to overwrite old entries again. This method ends the protection against overwriting that
-    /// `retainGroups` has started.
+    /// Allows the journal to overwrite the entries below `position` again, after `retainGroups` has protected them. The
+    /// entries at or above `position` stay protected.
     ///
-    /// - Parameter position: A journal position that `retainGroups` has returned. The entries from this position on
-    ///   stay protected. Pass nil to release all entries.
+    /// - Parameter position: A journal position that `retainGroups` has returned, or nil to allow overwriting all
+    ///   entries.
     public mutating func releaseGroups(below position: Int?, now: Instant) -> [Effect] {
         retainedPosition = position
         return advance(now)

@@ -83,11 +83,11 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// that are no longer waiting.
     private var lines = [ArraySlice<(id: ID, since: Instant)>](
         repeating: [], count: Reason.allCases.count)
-    /// For each queued flush, the position from which the journal must keep its entries until the flush has succeeded.
-    /// The list is sorted by position.
+    /// The journal position of each queued flush, in ascending order. The journal must keep its entries from that
+    /// position onward until the flush has succeeded.
     ///
-    /// The element of a completed flush can remain in the list for a while. The first element, however, always belongs
-    /// to an unfinished flush.
+    /// Completed flushes are removed only from the front of the list. So the first flush in the list is always
+    /// unfinished, but later flushes may already be complete.
     private var positions: ArraySlice<(id: ID, position: Int)> = []
     private var batchRemainder = 0
     private var lastBatchEnd: Instant?

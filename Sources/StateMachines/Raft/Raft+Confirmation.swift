@@ -39,11 +39,10 @@ extension Raft {
     /// election until the timeout expires.
     ///
     /// The active controller grants leases, which let brokers act as partition leaders for a limited time. The
-    /// controller relies on the restarted timeout to prevent an election during that time.
+    /// restarted timeout prevents the election of a new controller while these leases are valid.
     ///
-    /// A follower that has lost its connection to the quorum leader keeps its shorter timeout, so it can be elected
-    /// before the leases expire. In that case, it waits after the election until the leases have expired
-    /// (docs/design/replication.md).
+    /// This method does nothing if the follower has lost its connection to the quorum leader. Such a follower can win
+    /// an election early, and must then wait until the leases have expired (docs/design/replication.md).
     mutating func postponeElection(now: Instant) {
         guard case .follower(let state) = role, !state.suspectsLeaderFailure,
             !state.isLeaderRejected

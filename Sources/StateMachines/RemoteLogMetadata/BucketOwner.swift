@@ -138,14 +138,15 @@ public struct BucketOwner: Hashable, Sendable {
             || age <= .zero - Self.renewalInterval
     }
 
-    /// Returns true if the broker is *confirmed*, that is, known to belong to the cluster that owns the bucket. Only a
-    /// confirmed broker deletes remote segments. This rule protects the segments from a clone that runs on copies of
-    /// the owning cluster's disks.
+    /// Returns true if the broker is known to belong to the cluster that owns the bucket. Only such a broker is allowed
+    /// to delete remote segments. This rule protects the segments from a second cluster that was started on copies of
+    /// the owner's disks.
     ///
-    /// A broker is confirmed if the bucket lists the broker's incarnation ID, or its machine and directory.
+    /// The bucket stores a list of the owner's brokers. A broker matches the list if it has a listed incarnation ID, or
+    /// if it runs on a listed machine and in that entry's directory.
     ///
-    /// Right after a cluster has taken over the bucket, the bucket lists no brokers. In that case, this method returns
-    /// true for every broker, and relies on the caller's check of the ownership token (`token`).
+    /// The list is empty right after a cluster has taken over the bucket. This method then returns true for every
+    /// broker, and the only protection is the caller's check of the ownership token (`token`).
     public func confirms(_ broker: BrokerIdentity) -> Bool {
         locations.isEmpty || lists(broker)
     }

@@ -46,14 +46,14 @@ public struct RemoteLog: Sendable {
     }
 
     /// Returns the remote segment to read at `offset`, with the offset range to read from that segment. Returns nil if
-    /// no segment is usable. If several segments are usable, this method chooses the range with the highest end offset.
+    /// there is no such segment. Among several segments, this method chooses the range with the highest end offset.
     ///
-    /// Damaged segments and withdrawn segments are only a last resort. A segment is *withdrawn* if it awaits deletion
-    /// because tiered storage was disabled. Its records can be outdated, because compaction may have run since the
-    /// upload.
+    /// Two kinds of segments are only a last resort:
     ///
-    /// If the local log also contains `offset`, stricter rules apply: a damaged segment is never used, and a withdrawn
-    /// segment is used only if `countsAsUploaded` returns true for it.
+    /// - A damaged segment. It is used only if `offset` is below the start of the local log.
+    /// - A segment that awaits deletion because tiered storage was disabled. Compaction may have run since the upload,
+    ///   so the segment's records can be outdated. It is used only if `offset` is below the start of the local log, or
+    ///   if the segment is still needed after tiered storage was enabled again (see `countsAsUploaded`).
     public func part(at offset: Offset) -> Part? {
         preferredPart(at: offset)
             ?? longestPart(at: offset) {

@@ -104,13 +104,12 @@ public struct RemoteSegmentList: Sendable {
     /// Returns true if the records of `segment` count as safely stored in remote storage. The result is false for a
     /// damaged segment.
     ///
-    /// When tiered storage is disabled, the leader *withdraws* the remote segments: it announces that it will delete
-    /// them. If tiered storage is later enabled again, the leader uploads its local records again. A withdrawn segment
-    /// counts as uploaded only if both of these conditions hold:
+    /// A *withdrawn* segment is a segment whose deletion the leader announced when tiered storage was disabled. If
+    /// tiered storage is enabled again, the leader uploads its local log again, which covers the range `resumedOffsets`
+    /// so far. A withdrawn segment counts as uploaded only if both of these conditions hold:
     ///
-    /// - The segment starts before the new uploads. It then has the only copy of its first records, because the leader
-    ///   has already deleted these records locally.
-    /// - The new uploads have reached the end of the segment.
+    /// - The segment starts below `resumedOffsets`. In that case, its first records exist nowhere else.
+    /// - The segment ends before the end of `resumedOffsets`.
     func countsAsUploaded(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !isDamaged(segment) else { return false }
         guard isWithdrawn(segment) else { return true }
@@ -185,8 +184,8 @@ public struct RemoteSegmentList: Sendable {
     /// Returns true if `segment` is damaged and has a replacement. A replacement is another remote segment that
     /// contains the last offset of `segment`.
     ///
-    /// The deletion of a segment normally means that its records have expired. This is not so for a segment with a
-    /// replacement, which the leader can delete merely because it is damaged.
+    /// The leader normally deletes a segment because its records have expired. However, the leader can also delete a
+    /// damaged segment that has a replacement. The caller must not treat the records of such a segment as expired.
     private func hasReplacement(_ segment: RemoteSegmentMetadata) -> Bool {
         isDamaged(segment) && finishedSegments(containing: segment.endOffset).count > 1
     }

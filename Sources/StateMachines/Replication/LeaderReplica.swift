@@ -214,12 +214,15 @@ public struct LeaderReplica: Sendable {
 
     /// Returns true if a follower whose disk is full is allowed to join the ISR.
     ///
-    /// - If the ISR has at least `min.insync.replicas` members, the follower must have reached the leader's log end
-    ///   offset, and the partition must not be receiving writes. The follower cannot store new records, so a write
-    ///   would make it drop out of the ISR again.
-    /// - If the ISR is smaller, reaching the log end offset is enough. Even a follower that is behind can join while
-    ///   the high watermark is below the start of this leader epoch, because the leader cannot advance the high
-    ///   watermark until another replica joins.
+    /// If the ISR has at least `min.insync.replicas` members, the follower must have reached the leader's log end
+    /// offset. In addition, the partition must be idle, because the next write would make the follower drop out of the
+    /// ISR again.
+    ///
+    /// If the ISR has fewer members, one of these conditions is enough:
+    ///
+    /// - The follower has reached the leader's log end offset.
+    /// - The high watermark is still below the start of this leader epoch. The leader needs another ISR member in order
+    ///   to advance the high watermark.
     ///
     /// - Parameter receivesWrites: True if the partition keeps accepting writes.
     public func admitsFullFollower(at offset: Offset, receivesWrites: Bool) -> Bool {

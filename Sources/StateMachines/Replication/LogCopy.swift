@@ -38,12 +38,12 @@ struct LogCopy: Equatable, Sendable {
         now - advancedAt <= max(Self.pauseMin, deleteRetention)
     }
 
-    /// Returns true if the follower can assume that the leader has kept all tombstones and transaction markers while
-    /// the follower was copying the leader's log.
+    /// Returns true if a follower that is copying the leader's log can assume that the leader is still keeping its
+    /// tombstones and transaction markers.
     ///
-    /// Each time the follower makes progress, the leader restarts a timer, and keeps the tombstones and markers until
-    /// the timer expires (see `isAwaited`). The follower runs its own timer, which starts later than the leader's
-    /// timer. To allow for this delay, the follower's timer expires after half the time.
+    /// The leader keeps them until a timeout has passed since the follower's last progress (see `isAwaited`). The
+    /// follower records each progress a little later than the leader does. As a safety margin, this method uses only
+    /// half of the leader's timeout.
     func isUninterrupted(deleteRetention: Duration, now: Instant) -> Bool {
         now - advancedAt <= max(Self.pauseMin, deleteRetention) / 2
     }

@@ -4,36 +4,36 @@ public import Model
 /// It decides when the follower starts to build the new log (`LogReplacement`), and how long the follower stays out of
 /// the ISR in the meantime. Its state is valid for one leader epoch.
 ///
-/// A leader adds a follower to the ISR when the follower fetches at or above the high watermark. The follower stays out
-/// of the ISR by holding back these fetches. This also works with an Apache Kafka leader.
+/// A leader adds a follower to the ISR when the follower fetches at or above the high watermark. To stay out of the
+/// ISR, the follower delays sending such a fetch. This technique also works with an Apache Kafka leader.
 ///
-/// If the follower's records are intact, these invariants apply:
-/// - The follower holds back a fetch only when it knows that it is outside the ISR.
-/// - The follower holds back a fetch only when the ISR has enough other replicas.
-/// - The follower resumes normal fetching within `isrDelayMax` of the first fetch that it held back.
-/// - If the leader commits a record that the follower lacks, the follower resumes within `unreplicatedTimeMax`.
+/// If the follower's current log has no damaged or unreliable records, the delay has these limits:
+/// - The follower delays a fetch only when it knows that it is outside the ISR.
+/// - The follower delays a fetch only when the ISR has enough other replicas.
+/// - The delay lasts at most `isrDelayMax`.
+/// - If the leader commits a record that the follower lacks, the delay ends within `unreplicatedTimeMax`.
 public struct LogRebuild: Sendable {
     /// The longest time for which a follower deliberately stays out of the ISR, although it has caught up with the
     /// leader. The follower stays out while it replaces its log with a copy of the leader's log.
     public static let isrDelayMax = Duration.seconds(10)
-    /// The longest time for which a follower continues to delay its fetches after the leader has committed a record
-    /// that the follower lacks.
+    /// The longest time for which a follower that is rebuilding its log deliberately leaves a committed record
+    /// unfetched.
     ///
-    /// A follower delays its fetches while it rebuilds its log. Otherwise the leader would see that the follower has
-    /// caught up, and would add the follower to the ISR.
+    /// During a rebuild, the follower pauses its normal fetches so that the leader does not add it to the ISR. If the
+    /// leader commits a new record during the pause, the follower resumes fetching within this time.
     ///
-    /// The value equals the pause of an Apache Kafka follower after a failed fetch (`replica.fetch.backoff.ms`).
+    /// The value equals the default `replica.fetch.backoff.ms` of Apache Kafka.
     static let unreplicatedTimeMax = Duration.seconds(1)
     /// How long a follower with damaged or unreliable records waits for the rebuild of its log to start, before it
     /// reports the delay (`Obstacle.busy`). If the follower is outside the ISR, it fetches no new records during this
     /// wait.
     static let queueTimeMax = Duration.seconds(10)
     static let backoff = Duration.seconds(1)
-    /// The maximum backoff between two attempts of a follower to rebuild its log.
+    /// The maximum backoff between two attempts of a follower to rebuild its log from the leader's log.
     ///
-    /// The leader keeps its tombstones while a follower rebuilds its log. If the attempt fails, the leader keeps them
-    /// for an additional grace period. This backoff is longer than that grace period, so that the leader can remove
-    /// tombstones between the attempts of a follower that keeps failing.
+    /// The leader removes no tombstones during a rebuild, so that the follower misses no deleted key. After a failed
+    /// attempt, the leader resumes removing tombstones only after a timeout. This backoff is longer than that timeout,
+    /// so that a follower that keeps failing cannot block the removal forever.
     static let backoffMax = Duration.seconds(1_800)
 
     /// The reason why the follower is not rebuilding its log at present.
@@ -122,12 +122,14 @@ public struct LogRebuild: Sendable {
     /// Returns true if the follower is allowed to fetch from `logEnd` now. If the result is true, the caller must send
     /// that fetch.
     ///
+    /// A fetch below the leader's high watermark is always allowed. Any other fetch tells the leader that the follower
+    /// has caught up and can join the ISR, so this method can hold it back.
+    ///
     /// - Parameter isNeededInISR: True if the partition rejects writes until another replica joins the ISR, or if the
     ///   leader is the only member of the ISR.
-    /// - Parameter lacksRecords: True if the follower is outside the ISR, and has records that are damaged or may
-    ///   differ from the leader's records. A fetch from the high watermark would tell the leader that the follower has
-    ///   replicated these records. This method holds back that fetch until the follower has rebuilt its log. If a
-    ///   rebuild is impossible (`obstacle` is set), the fetch is allowed.
+    /// - Parameter lacksRecords: True if the follower is outside the ISR, and its records are damaged or may differ
+    ///   from the leader's records. The fetch then has to wait until the follower has rebuilt its log. It does not wait
+    ///   if a rebuild is impossible (`obstacle` is set).
     public mutating func admitFetch(
         from logEnd: Offset, isNeededInISR: Bool, lacksRecords: Bool = false, now: Instant
     ) -> Bool {

@@ -52,11 +52,11 @@ public struct LogReplacement: Equatable, Sendable {
     /// The follower has copied all of the leader's batches below this offset into the new log, which will replace the
     /// follower's current log.
     private var copiedEnd = Offset.zero
-    /// The highest high watermark that the leader has reported while the follower rebuilds its log.
+    /// The offset that the follower's existing log must reach before the follower copies from that log into its new
+    /// log.
     ///
-    /// The follower builds a new log in two steps. It first copies the older records from the leader, and then copies
-    /// the remaining records from its own existing log. The second step waits until the existing log has reached this
-    /// offset.
+    /// The follower first copies the older records from the leader. This offset is the maximum high watermark that the
+    /// leader has reported during that copy.
     private var requiredLogEnd = Offset.zero
     private var progress: LogCopy
 
@@ -84,9 +84,9 @@ public struct LogReplacement: Equatable, Sendable {
     /// This method also sets `leaderSectionEnd`. The follower copies the records below that offset from the leader, and
     /// the remaining records from its current log.
     ///
-    /// - Parameter isCompactedAboveHighWatermark: True if the follower may have compacted records at or above the
-    ///   leader's high watermark. For example, a leader that has just restarted can report a high watermark that is too
-    ///   low.
+    /// - Parameter isCompactedAboveHighWatermark: True if the follower may have compacted records at or above
+    ///   `highWatermark`. This can happen after a restart of the leader, because the leader may then report a lower
+    ///   high watermark than before.
     public mutating func matchedLeader(
         highWatermark: Offset, logEnd: Offset, isCompactedAboveHighWatermark: Bool
     ) {

@@ -41,9 +41,9 @@ public struct SlowReplicaDetector: Sendable {
     /// a normal interval, the score falls by 1. One abnormal interval thus cancels out three normal intervals, so the
     /// score grows if more than a quarter of the intervals are abnormal.
     private static let outlierScore = 3
-    /// The minimum slowness score that a log directory needs before the detector marks the directory as slow. The same
-    /// minimum applies before the detector prolongs a directory's slow state. The score rises after each measurement
-    /// interval with abnormally high latency.
+    /// The slowness score at which a log directory's high latency counts as persistent. The score rises after each
+    /// measurement interval with abnormally high latency. Only persistent high latency can mark a directory as slow, or
+    /// extend the time for which the directory stays marked.
     private static let persistentScore = 3 * outlierScore
     private static let scoreMax = 4 * outlierScore
 
@@ -127,9 +127,9 @@ public struct SlowReplicaDetector: Sendable {
 
     /// Records the mean latency of `follower` in the current interval, and updates the follower's baseline latency.
     ///
-    /// The baseline is the lowest latency that the follower has met in two consecutive intervals. A single unusually
-    /// fast interval therefore cannot lower the baseline. For example, the latencies 9, 2, 8 and 7 ms give a baseline
-    /// of 8 ms.
+    /// For each pair of consecutive intervals, this method takes the higher latency. The baseline is the lowest of
+    /// these values, so a single unusually fast interval cannot lower it. For example, the latencies 9, 2, 8 and 7 ms
+    /// give the values 9, 8 and 8 ms, and a baseline of 8 ms.
     public mutating func recordMeanLatency(_ latency: Duration, of follower: BrokerID) {
         let lowest = baselines[follower].map {
             min($0.lowest ?? .seconds(Int32.max), max($0.latest, latency))

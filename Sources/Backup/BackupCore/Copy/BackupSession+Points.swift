@@ -57,11 +57,11 @@ extension BackupSession {
         }
     }
 
-    /// Stores the IDs of the producers that have no transaction markers in flight. For these producers, the transaction
-    /// coordinator is not currently writing commit or abort markers.
+    /// Stores the IDs of the producers for which no transaction coordinator is currently writing commit or abort
+    /// markers. The backup uses this information to tell a producer's consecutive transactions apart.
     ///
-    /// The caller must follow this order: read the high watermarks, determine these producers, and then read the high
-    /// watermarks again.
+    /// The caller must query the coordinators between two reads of the high watermarks: after the first read has
+    /// finished, and before the second read starts.
     package mutating func receive(producersWithoutPendingMarkers: Set<ProducerID>) {
         attempt?.readings.record(producersWithoutPendingMarkers: producersWithoutPendingMarkers)
     }

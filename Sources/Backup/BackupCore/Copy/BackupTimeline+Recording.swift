@@ -137,13 +137,14 @@ extension BackupTimeline {
         }
     }
 
-    /// Keeps repeated deletions of a topic's records from filling the `BackupTimeline`. Merges each of `events` with
-    /// the stored event of the same kind and topic, and returns the events that the caller must add. Removes the stored
-    /// events that the returned events replace.
+    /// Merges new events about deleted records with the stored events, so that repeated deletions do not fill the
+    /// `BackupTimeline`. Returns the events that the caller must add to the timeline.
     ///
-    /// - Deletions by regular retention: only the event with more deleted offsets is kept.
-    /// - Deletions before the retention has expired: the numbers of deleted offsets are added up. Such events are
-    ///   merged only within one backup chain (a full backup and its increments).
+    /// If the timeline already has an event of the same kind for the same topic, one event replaces both:
+    ///
+    /// - If regular retention deleted the records, the event with more deleted offsets is kept.
+    /// - If the records were deleted before their retention expired, the merged event has the sum of the deleted
+    ///   offsets. In this case, both events must belong to the same backup chain (a full backup and its increments).
     private mutating func mergeRepeatedDeletions(_ events: [Event], at time: Timestamp) -> [Event] {
         events.compactMap { event in
             let found = entries.first {

@@ -24,11 +24,11 @@ struct CopyComparison {
         var compactedBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
     }
 
-    /// The maximum number of earlier copies of a partition that the backup remembers for a later comparison.
+    /// The maximum number of earlier copies of one partition that can wait for a comparison.
     ///
-    /// When the backup copies a partition again, it detects lost records by comparing the new copy with the earlier
-    /// copies. The backup must remember the earlier copies until the new copy is complete. If there are more earlier
-    /// copies than this limit, only the oldest copies are compared.
+    /// The backup sometimes copies a partition again from the beginning, for example after compaction. Once the new
+    /// copy is complete, the backup compares it with the earlier copies to detect lost records. If too many earlier
+    /// copies are waiting, the backup compares only the oldest copies.
     private static let openCopiesMax = 16
 
     /// The comparisons that must wait because the backup is still copying a partition again. The key is the log ID of

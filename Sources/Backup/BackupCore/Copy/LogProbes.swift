@@ -26,8 +26,8 @@ struct LogProbes {
     /// The pending fetches that test whether the leader still has a batch that was copied earlier, or can now serve
     /// offsets that were skipped as unreadable.
     var checks: [Check] = []
-    /// The backup periodically fetches the offsets that it once skipped as unreadable. This property counts the empty
-    /// responses to these fetches. The count is reset whenever the backup rebuilds the `checks` list.
+    /// The number of empty responses to the fetches in `checks` that retry unreadable offsets. After a few empty
+    /// responses, the backup postpones these retries. The count restarts at zero whenever `checks` is filled again.
     var emptyResponseCount = 0
     /// The time at which the backup last checked whether the leader serves the skipped offsets again.
     var gapCheckTime: Timestamp?
@@ -70,8 +70,9 @@ struct GapSearch {
         if readable == offset { readable = nil }
     }
 
-    /// Records that a fetch at `offset` has succeeded. Returns true if the first readable offset after the gap is now
-    /// known. That is the case if no untested offset remains between the last failed fetch and this fetch's data.
+    /// Records that a fetch at `offset` has succeeded during the search for the end of a range of unreadable offsets.
+    /// Returns true if the search is complete, because the readable data directly follows the offset of the last failed
+    /// fetch.
     ///
     /// - Parameter baseOffset: The base offset of the first batch that the fetch has returned.
     mutating func receiveBatch(_ baseOffset: Offset, fetchedAt offset: Offset) -> Bool {

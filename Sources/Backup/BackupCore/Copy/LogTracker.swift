@@ -65,9 +65,9 @@ package struct LogTracker {
     /// The leader's last report that the log has never had a record, or nil if the log may have records.
     var emptyLog: EmptyLog?
     var probes = LogProbes()
-    /// The transactions that have ended in the records that were read during the current attempt to take a restore
-    /// point. The backup needs these transactions to choose end offsets that split no transaction (`ConsistentCut`).
-    /// The attempt begins with a call of `holdChanges()`.
+    /// The transactions whose commit or abort marker the backup has read since `holdChanges()`. The backup calls that
+    /// method when it starts to take a restore point. It uses this list to choose end offsets for the restore point
+    /// that split no transaction (`ConsistentCut`).
     private var endedTransactions: [TransactionPart] = []
     /// The non-transactional offset commits that were read since `holdChanges()`.
     private var heldCommits: [OffsetCommit] = []
@@ -138,11 +138,11 @@ package struct LogTracker {
     /// and transactions may lie beyond the chosen offsets, and the restore point must exclude them.
     package mutating func holdChanges() { isHolding = true }
 
-    /// Ends the period that `holdChanges()` has started, in which the tracker keeps new offset commits and newly ended
-    /// transactions in separate lists. Merges the offset commits into the stored group offsets, and clears both lists.
+    /// Applies the offset commits that the tracker has held back since `holdChanges()` to the stored group offsets.
+    /// Also forgets the transactions that have ended since that call, and stops holding back changes.
     ///
-    /// The lists let a restore point (`ConsistentCut`) exclude some of these commits and transactions. They are no
-    /// longer needed, because every later restore point ends after all of them.
+    /// The changes were held back so that the current restore point (`ConsistentCut`) could exclude some of them. Every
+    /// later restore point includes all of these changes.
     package mutating func releaseChanges() {
         isHolding = false
         Self.merge(

@@ -28,10 +28,11 @@ package struct WrittenPoint: Sendable {
             .union(state.earlierCopies.values.joined().map(\.chain))
     }
 
-    /// Returns the descriptions of a partition's backed-up copies, oldest first.
+    /// Returns the descriptions of a partition's backups, oldest first.
     ///
-    /// The last element describes the copy in this restore point. Any elements before it describe older copies that the
-    /// backup has not yet compared with that copy. The comparison detects records that the source cluster has lost.
+    /// The last element describes the partition's backup in this restore point. Any other elements describe older
+    /// backups that are still waiting to be compared with a newer backup. Such a comparison detects records that the
+    /// source cluster has lost.
     func copies(of id: LogID) -> [EarlierCopy] {
         let own = state.cuts[id].map {
             EarlierCopy(
@@ -42,11 +43,12 @@ package struct WrittenPoint: Sendable {
         return (state.earlierCopies[id] ?? []) + (own.map { [$0] } ?? [])
     }
 
-    /// Returns the backups of one partition that must be compared with the next restore point to detect lost records.
+    /// Returns the backed-up copies of one partition that must be compared with the next restore point to detect lost
+    /// records.
     ///
-    /// The result has the older backups that are still waiting for a comparison, followed by the backup in this restore
-    /// point. If both restore points have the same log ID and the same backup chain, the next restore point only
-    /// appends records. The backup in this restore point then needs no comparison and is left out.
+    /// The result starts with the copies from older restore points that have not been compared yet. It normally ends
+    /// with the copy in this restore point. That last copy is omitted if the next restore point only appends records to
+    /// it, which is the case if the log ID and the backup chain stay the same.
     ///
     /// - Parameters:
     ///   - id: The ID of the partition's backed-up log in this restore point. The ID changes whenever the partition is

@@ -4,17 +4,17 @@ package import Model
 /// transaction is either completely below these offsets or left out. docs/design/backup.md has the proof of the
 /// algorithm.
 ///
-/// The input consists of several rounds of high watermarks for all logs. The rounds do not overlap in time. Between
-/// consecutive rounds, the backup asks the transaction coordinators for which producers they are writing no transaction
-/// markers. The answers help to tell a producer's transactions apart.
+/// To collect the input, the backup reads the high watermarks of all logs several times, in rounds that do not overlap.
+/// Between two rounds, it asks the transaction coordinators which producers have no transaction markers in flight. The
+/// answers help to tell a producer's consecutive transactions apart.
 ///
 /// A *part* of a transaction (`TransactionPart`) consists of the batches that the transaction wrote to one partition.
 /// The algorithm starts with the first round's high watermarks as the end offsets. It then adds parts to the cut and
 /// raises the end offsets, until these rules hold:
 ///
 /// 1. The cut includes each part whose commit marker is below the end offset of its log.
-/// 2. If the cut includes a part, it also includes the same producer's other committed parts, except for those that
-/// provably belong to a later transaction.
+/// 2. If the cut includes a part, it also includes the same producer's other committed parts. Parts that provably
+/// belong to a later transaction are exempt from this rule.
 /// 3. If an included part commits a consumer group's offset, the cut also includes the consumed partition's records and
 /// transactions below that offset.
 /// 4. All batches of an included part are below the end offset of its log.
@@ -98,9 +98,9 @@ package struct ConsistentCut {
             }
         }
         for log in logs.indices { extend(log, to: logs[log].highWatermarks[0]) }
-        // Each log now ends at the high watermark that was read first. At the time of that read, a coordinator may have
-        // been in the middle of writing a transaction's commit markers. These end offsets could split such a
-        // transaction. Raise them until they include every batch that may belong to the transaction.
+        // The end offsets are now the high watermarks from the first round of reads. They can split a transaction,
+        // because a coordinator may have written only some of the transaction's commit markers at that time. So include
+        // every committed transaction part, except for the parts that provably belong to a later transaction.
         for producer in partsByProducer.keys.sorted() {
             for index in partsByProducer[producer] ?? [] where !isLater(index, thanMarkerIn: 0) {
                 try require(index)
@@ -137,9 +137,9 @@ package struct ConsistentCut {
         // The backup reads the high watermarks of all logs repeatedly, in numbered rounds. `reading` is the first round
         // in which this log's high watermark was above the transaction's commit marker.
         //
-        // A round does not read all logs at the same instant. In round `reading`, another log's high watermark may
-        // still have been below some batches of the transaction. Only the next round is certain to be above all these
-        // batches, so throw if that round has not happened yet.
+        // The transaction can also have batches in other logs. Round `reading` may have read the high watermarks of
+        // those logs too early, before these batches were written. Only the high watermarks of the next round are
+        // certain to cover the whole transaction. Throw if the next round has not happened yet.
         guard reading < producersWithoutPendingMarkers.count else { throw undecided(index) }
         extend(index.log, to: part.offsets.upperBound)
         for other in partsByProducer[part.producerID] ?? [] where !included.contains(other) {
@@ -156,36 +156,38 @@ package struct ConsistentCut {
         }
     }
 
-    /// Returns true if the batches at `index` certainly belong to a later transaction than the caller's transaction.
-    /// Both transactions are from the same producer.
+    /// Returns true if the batches at `index` certainly belong to a later transaction than a reference transaction of
+    /// the same producer.
     ///
-    /// - Parameter reading: Tells when the caller's transaction ended. The high watermarks of all logs are read
-    ///   repeatedly, in numbered rounds. `reading` is the number of a round in which a commit or abort marker of the
-    ///   caller's transaction was already below the high watermark.
+    /// The high watermarks of all logs are read repeatedly, in numbered rounds. This method uses these rounds to put
+    /// the two transactions in order.
+    ///
+    /// - Parameter reading: The number of a round in which a commit or abort marker of the reference transaction was
+    ///   already below the high watermark. The comments below call that transaction "the caller's transaction".
     private func isLater(_ index: PartIndex, thanMarkerIn reading: Int) -> Bool {
         let (log, part) = (logs[index.log], self[index])
-        // The high watermarks of all logs are read in rounds. Round `reading` saw a marker of the caller's transaction.
-        // A coordinator writes markers only after all batches of the transaction are below the high watermarks. The
-        // next round started after that marker was written, so it saw all batches of the caller's transaction. If the
-        // first batch of `part` appears only in an even later round, `part` belongs to a later transaction.
+        // Let T be the transaction whose marker was visible in round `reading`. A coordinator writes T's markers only
+        // after all of T's batches are below the high watermarks. Round `reading + 1` started after the marker was
+        // written, so all of T's batches were visible in that round. If the first batch of `part` became visible only
+        // after round `reading + 1`, `part` belongs to a later transaction than T.
         if log.firstReading(above: part.offsets.lowerBound) > reading + 1 { return true }
-        // Next, compare the commit markers. The backup queries the coordinators after each round of reading the high
-        // watermarks. In round `reading`, the coordinator had already written a marker of the caller's transaction.
-        // `next` is the first round, from `reading` on, after which the coordinator had no markers left to write for
-        // this producer. Round `next + 1` therefore saw all markers of the caller's transaction. If the marker of
-        // `part` appears only in an even later round, `part` belongs to a later transaction.
+        // Check whether the marker of `part` was written too late to belong to the transaction that had ended by round
+        // `reading`. (A round is one read of all high watermarks.) Find the first round, `next`, after which the
+        // coordinator reported no markers in flight for this producer. By round `next + 1`, all markers of the ended
+        // transaction were below the high watermarks. If the marker of `part` was not yet below its log's high
+        // watermark in that round, `part` belongs to a later transaction.
         let next = (reading..<producersWithoutPendingMarkers.count).first {
             producersWithoutPendingMarkers[$0].contains(part.producerID)
         }
         return next.map { log.firstReading(above: part.markerOffset) > $0 + 1 } ?? false
     }
 
-    /// Includes the records that a transactional application has consumed from the partition `log`. To do so, this
-    /// method raises the offset at which the backup or mirror ends that partition.
+    /// Raises the cut's end offset in the input partition `log`, so that the backup or mirror contains the records that
+    /// a transactional application has consumed from that partition.
     ///
     /// - Parameter offset: The consumer offset that the application has committed.
-    /// - Parameter reading: The index of an entry in the partition's `highWatermarks`. The application cannot have
-    ///   consumed beyond that high watermark, so the end offset is raised no further.
+    /// - Parameter reading: An index into the partition's `highWatermarks`. The high watermark at this index limits the
+    ///   new end offset, because the application cannot have consumed beyond that high watermark.
     private mutating func includeInput(of log: Int, before offset: Offset, visibleIn reading: Int) {
         let end = min(offset, logs[log].highWatermarks[reading])
         extend(log, to: end)

@@ -13,8 +13,9 @@ package struct HighWatermarkReadings {
 
     /// The high watermarks that have been read for each partition, oldest first.
     private var highWatermarks: [TopicPartition: [Offset]] = [:]
-    /// The producers for which the transaction coordinators were not writing any commit or abort marker. The caller
-    /// queries these producers between two reads of the high watermarks, and each query adds one set.
+    /// The results of the queries to the transaction coordinators, oldest first. The caller makes one query between
+    /// each two reads of the high watermarks. Each result is the set of producers for which no commit or abort marker
+    /// was being written.
     private var producersWithoutPendingMarkers: [Set<ProducerID>] = []
 
     package init() {}

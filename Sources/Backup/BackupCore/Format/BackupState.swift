@@ -46,9 +46,9 @@ package struct BackupState: Equatable, Sendable {
     /// For each log, the offset ranges that the backup has skipped because the leader could not serve them. The backup
     /// fills these ranges with empty batches and abort markers, so that the stored offsets stay contiguous.
     var gaps: [LogID: [Range<Offset>]] = [:]
-    /// For each log, descriptions of older backups of the same partition. The backup compares each older backup with
-    /// the current backup of the partition, to detect records that the source cluster has lost. An entry is kept until
-    /// that comparison is done.
+    /// For each log, a summary of each older backup copy of the same partition. When the backup copies a partition
+    /// again, it compares the new copy with these summaries, to detect records that the source cluster has lost. A
+    /// summary is removed after that comparison.
     var earlierCopies: [LogID: [EarlierCopy]] = [:]
     /// A sample of the most recently written record keys of each compacted log. If the backup copies the partition
     /// again and a sampled key is missing, the source cluster may have lost records.

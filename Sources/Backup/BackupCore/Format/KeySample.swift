@@ -116,9 +116,10 @@ struct KeySample: Equatable, Sendable {
         }
     }
 
-    /// Ends the comparison of the partition's new backup copy with its earlier copy, and discards the record keys that
-    /// were sampled from the earlier copy (`expected`). Call `revealsRewind` first, because that method needs these
-    /// keys to detect lost records.
+    /// Ends the check for lost records, and discards the record keys in `expected`.
+    ///
+    /// When the backup copies a partition a second time, `revealsRewind` checks that these keys from the first copy
+    /// still exist. Call `revealsRewind` before this method.
     mutating func endComparison() { (expected, expectedSince) = ([], .none) }
 }
 

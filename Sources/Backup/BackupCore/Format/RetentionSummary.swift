@@ -75,10 +75,11 @@ struct RetentionSummary: Equatable, Sendable {
         }
     }
 
-    /// Updates the summary with the log's start offset and the topic's current retention limits.
+    /// Records the log's current start offset and the topic's current retention limits.
     ///
-    /// Of the sampled batches that start at or below `logStart`, the summary keeps only the last batch. For
-    /// `retention.ms` and `retention.bytes`, the summary keeps the highest values that it has seen.
+    /// `samples` describes a few of the log's batches. This method drops the samples that start at or below `logStart`,
+    /// except for the last such sample. It also raises the stored `retention.ms` and `retention.bytes` if the current
+    /// values are higher. It never lowers them.
     mutating func update(logStart: Offset, limits current: RetentionLimits?) {
         samples.removeFirst(samples.lastIndex { $0.baseOffset <= logStart } ?? 0)
         guard var raised = current else { return }
@@ -104,9 +105,9 @@ struct RetentionSummary: Equatable, Sendable {
         guard limits.expiry(ofRecordAt: newest).rawValue > now.rawValue + tolerance else {
             return nil
         }
-        // The records were deleted too early. Estimate until when the newest of them should have been kept. Its exact
-        // timestamp is unknown, because `newest` covers only a few sampled batches. Assume the worst case, in which the
-        // record was written just now, or at `newest` if that time is later.
+        // The records were deleted too early. Return the time at which the last deleted record should have expired.
+        // That record's timestamp is unknown: `newest` is only the highest timestamp in a few sampled batches. So
+        // assume the latest plausible timestamp, which is the later of `now` and `newest`.
         return limits.expiry(ofRecordAt: max(newest, now))
     }
 }

@@ -91,12 +91,15 @@ package struct RestorePlan: Sendable {
     /// Returns the first leader epoch of a restored topic that keeps using its remote segments in the source cluster's
     /// bucket (an *attached* topic). Returns nil if the epoch would be too close to the largest possible epoch.
     ///
-    /// The new epoch must exceed the epochs of all remote segments in the bucket, including segments that a previously
-    /// restored cluster has uploaded. The result is the restore point's highest epoch plus a sufficient multiple of
-    /// `attachedEpochStep`.
+    /// The method starts with the restore point's highest epoch. It adds `attachedEpochStep` repeatedly, until the
+    /// result exceeds `lastStoredEpoch` by more than half a step.
     ///
-    /// Each node computes this epoch by itself, while the source cluster may still be electing leaders. The step is so
-    /// large that a few more elections do not change the multiple, so all nodes get the same result.
+    /// Each node computes the epoch separately. If the source cluster is still electing leaders, the nodes can see
+    /// slightly different values of `lastStoredEpoch`. The step is much larger than these differences, so the nodes
+    /// still get the same result.
+    ///
+    /// - Parameter lastStoredEpoch: The highest epoch of the topic's segments in the bucket, including segments that a
+    ///   previously restored cluster has uploaded.
     package static func firstEpoch(
         ofAttached partitions: [RestorePoint.Partition], lastStoredEpoch: LeaderEpoch
     ) -> LeaderEpoch? {

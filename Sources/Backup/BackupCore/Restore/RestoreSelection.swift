@@ -49,12 +49,13 @@ package struct LostRange: Sendable {
         "\(damage.error) \(offsets.label(in: partition)) cannot be restored."
     }
 
-    /// Returns placeholder batches for this range of lost offsets. The restore writes these batches to the log instead
-    /// of the lost records.
+    /// Returns the placeholder batches that the restore writes to the log instead of the lost records. The batches
+    /// include an abort marker for each transaction in `open`.
     ///
-    /// - Parameter open: The transactions that are open at the start of the range. The result contains an abort marker
-    ///   for each of these transactions. Each marker needs one offset, so a short range can be too small for all
-    ///   markers. In that case, a transaction gets no marker if it is known to be still open after the range.
+    /// Each marker takes up one offset, so the lost range may be too short for all markers. If it is too short, the
+    /// method omits the markers of the transactions that are known to continue after the range.
+    ///
+    /// - Parameter open: The transactions that are open at the start of the lost range.
     package func replacementBatches(
         aborting open: [(producerID: ProducerID, epoch: Int16)], leaderEpoch: LeaderEpoch
     ) throws(BackupError) -> [SharedBytes] {
@@ -85,9 +86,9 @@ package struct RestoreSelection: Sendable {
         let partition: RestorePoint.Partition
         /// The first offset that is neither restored nor known to be lost.
         var next: Offset
-        /// The number of damaged backup objects that the restore had found when it last read batches of this log. These
-        /// objects, the first entries of `damages`, are older than those batches. They cannot explain missing offsets
-        /// later in the log.
+        /// The number of entries that `damages` had when the restore last read batches of this log. If the restore
+        /// later finds that offsets of this log are missing, only a damaged backup object that was added to `damages`
+        /// since then can be the cause.
         var damageCount = 0
 
         var end: Offset { partition.cut.offsets.upperBound }
@@ -128,9 +129,9 @@ package struct RestoreSelection: Sendable {
         _ chunks: [ObjectManifest.Chunk], of object: ObjectName, isLast: Bool
     ) throws(BackupError) -> [LostRange] {
         var lost: [LostRange] = []
-        // Count the damaged objects that are older than `object`. If a log later turns out to have a gap after
-        // `chunks`, these older objects cannot be the cause. Do not count `object` itself. It can be the cause, because
-        // a corrupt chunk may follow its readable chunks.
+        // When a log has missing offsets, the restore looks for the cause among the damaged objects that follow the
+        // log's last readable chunk. `earlierCount` is the index in `damages` at which that search will start. The
+        // search must include `object` itself, because `object` can have a corrupt chunk after its readable chunks.
         let earlierCount = damages.count - (damages.last?.object == object ? 1 : 0)
         for chunk in chunks where needs(chunk) {
             guard let log = logs[chunk.log] else { continue }

@@ -148,12 +148,12 @@ extension BackupLocation {
         }
     }
 
-    /// Fails if `time` matches a second restore point besides `found`. This happens if the backup's clock was set back
-    /// after `found` was taken, and the clock later reached `time` again. The backup cannot tell which of the two clock
-    /// readings was correct, so the error names both restore points.
+    /// Fails if the requested `time` is ambiguous. If the backup's clock was set back after the restore point `found`
+    /// was taken, the clock can have shown `time` twice. `time` then selects both `found` and a later restore point.
+    /// The backup cannot tell when its clock was correct, so the error names both restore points.
     ///
-    /// - Parameter head: The manifest of the newest backup object to consider. The method ignores clock changes after
-    ///   that object, and checks the others from newest to oldest.
+    /// - Parameter head: The manifest of the newest backup object to consider. The method starts at this object, and
+    ///   works backward through the times at which the clock was set back.
     private func checkClock(
         at time: Timestamp, selects found: LocatedPoint, upTo head: ObjectManifest,
         then: @escaping Completion<LocatedPoint>

@@ -8,9 +8,9 @@ package struct ChainListing: Sendable {
     package let number: Int64
     /// The sequence numbers of the objects in this backup chain (a full backup and its increments), in ascending order.
     ///
-    /// The list always includes the object with the newest restore point, whose number is recorded in a separate
-    /// `backup-end-*` object. If the object with that restore point has been lost, code that reads the chain therefore
-    /// still tries to load it, and reports it as missing.
+    /// A separate `backup-end-*` object records the sequence number of the object with the newest restore point. The
+    /// list includes that number even if the object itself has been lost. This ensures that code that reads the chain
+    /// tries to load the lost object, and reports it as missing.
     package fileprivate(set) var sequences: [Int64] = []
     /// The size in bytes of each backup object that exists, by sequence number.
     package fileprivate(set) var sizes: [Int64: Int64] = [:]
@@ -126,9 +126,9 @@ package struct BackupLocation: Sendable {
     /// the chain's end pointer (`backup-end-*`) remains.
     package func listChains(then: @escaping Completion<[ChainListing]>) {
         var chains: [Int64: ChainListing] = [:]
-        // List the end pointers (`backup-end-*`) before the backup objects. An end pointer names the newest restore
-        // point of a chain. A running backup writes the object first and its pointer afterwards. With this order of
-        // listing, every listed pointer thus names an object that was written before the objects were listed.
+        // List the end pointers (`backup-end-*`) first, and the backup objects second. An end pointer names the object
+        // with a chain's newest restore point, and is written after that object. In the opposite order, a running
+        // backup could write both between the two listings, and the new object would appear to be missing.
         list(prefix: ObjectName.endPointerPrefix) { object in
             guard let name = ObjectName(endPointerKey: object.key) else { return }
             chains[name.chain, default: ChainListing(number: name.chain)].endPointers.append(name)

@@ -51,12 +51,12 @@ final class ChainWriter {
         self.context = context
         self.onResult = onResult
         lastStoredSequence = session.head.name.sequence
-        // If a leader cannot serve some offsets, the backup skips them after `gapDelay`. If a partition stays
+        // If a leader cannot serve some offsets, the backup skips these offsets after `gapDelay`. If a partition stays
         // unreadable for `failureTimeout`, the backup leaves the whole partition out of the restore point.
         //
-        // A one-time backup has no later restore point, so it uses a short delay to skip the offsets before the
-        // partition is left out. A continuous backup uses a long delay, so that a brief outage of the remote storage
-        // does not make it skip offsets.
+        // A one-time backup has only one restore point, and should save the rest of the partition. So its `gapDelay` is
+        // shorter than `failureTimeout`. A continuous backup can try again for the next restore point. Its `gapDelay`
+        // is longer, so that a brief outage of the remote storage does not make it skip offsets.
         let timeout = context.configuration.failureTimeout
         self.session.gapDelay =
             context.configuration.oneTimeBackupTimeout == nil ? timeout * 2 : timeout / 2

@@ -248,9 +248,9 @@ package final class SourceCluster {
         let request = ListTransactionsRequest()
         let brokers = topology.brokers.filter { !isUnresponsive($0) }
         gather(brokers, { send(request, to: .node($0), then: $1) }) { results in
-            // Return an empty set if a request has failed. The failed broker could be the coordinator of any producer,
-            // and could be writing that producer's markers. A broker that stays down does not keep the result empty
-            // forever: this method skips a broker that has been unresponsive for `failureTimeout`.
+            // If a request has failed, report no producers. The broker that failed could be writing markers for any
+            // producer. If that broker stays unresponsive for `failureTimeout`, later calls no longer query it, and can
+            // report producers again.
             guard results.allSatisfy({ $0.value?.errorCode == ErrorCode.none }) else {
                 return then([])
             }

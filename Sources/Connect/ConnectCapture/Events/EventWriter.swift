@@ -88,11 +88,11 @@ package final class EventWriter {
         }
     }
 
-    /// Restores the `WriterID` from the stored source offset. Call this method before `identifyConnector`, which puts
-    /// the ID into the event headers to identify this connector.
+    /// Reads the connector's unique ID (`WriterID`) from the stored source offset. Call this method before
+    /// `identifyConnector`, which puts the ID into the headers of the change events.
     ///
-    /// The ID is needed when a table is compared with its topic. The comparison converts the table's rows to change
-    /// events. These new events must carry the `WriterID` with which the connector wrote the events in the topic.
+    /// To compare a table with its topic, the connector converts the table's rows to change events. These events must
+    /// carry the same ID as the events that are already in the topic.
     package func restoreWriterID(from offset: SourceOffset?) throws(ConnectError) {
         let key = TableCheckTracker.offsetKey
         guard let json = try offset?.json(of: key, named: key) else { return }

@@ -145,9 +145,9 @@ package final class SnapshotCoordinator<Source: SnapshotSource> {
 
     /// Prepares the next part of the snapshot. A part is a set of table rows that are read and written together.
     ///
-    /// If no part is in progress, this method starts to read the next part. If a part is waiting to be written, this
-    /// method discards it if it is obsolete. A DDL statement or a user's request to stop the snapshot can make a part
-    /// obsolete.
+    /// If no part is in progress, this method starts to read the next part. The method also discards a part that has
+    /// become obsolete while waiting to be written, for example because of a DDL statement or because a user has
+    /// stopped the snapshot.
     private func prepare(position: inout Source.Position) throws {
         if case .writing = state { return }
         guard let request = position.snapshots.first else { return reset() }

@@ -190,10 +190,12 @@ final class BinlogSession {
                     + "could not see a captured table before, the table's earlier rows have no "
                     + "events. Run martlet connect verify.")
         }
-        // `revealed` lists the tables that the schema history lacks. If the history is complete, these tables were
-        // hidden from the database user until now, and need a snapshot. If the history is incomplete, the task cannot
-        // tell whether they were hidden, so it takes no snapshot. Any missing rows are then found by the background
-        // check that compares each table with its topic.
+        // `revealed` lists the captured tables that are missing from the schema history. Normally, the history began
+        // with every table that the database user could see (`hasCompleteHistory`). A missing table was therefore
+        // hidden from the user until now, and needs a snapshot.
+        //
+        // If the history did not begin that way, a missing table may have been visible all along, so take no snapshot.
+        // If the table's topic lacks rows, the background comparison of tables and topics detects that.
         guard position.scope.hasCompleteHistory else { return }
         if !position.snapshots.contains(SnapshotRequest(.initial)) {
             position.snapshots.append(CaptureScope.snapshot(of: revealed))

@@ -27,10 +27,10 @@ final class TableScan {
     /// The indexes of the key columns whose text is ambiguous. The query selects their exact values as additional
     /// columns.
     private let exactIndexes: [Int]
-    /// The check that the conversion of a row to a change event preserves dates, times, integers and decimals. The
-    /// query returns the expected values as numbers, in additional columns at the end of each row.
+    /// Checks that dates, times, integers and decimals keep their values when a row is converted to a change event. For
+    /// this check, the query also selects these values as plain numbers, in additional columns at the end of each row.
     ///
-    /// The check runs only while the table is compared with its topic. In any other scan, this property is nil.
+    /// This property is set only if the scan compares the table with its topic, and is nil in any other scan.
     private let conversionCheck: ConversionCheck?
     private var current = RawRow()
     private var spare = RawRow()

@@ -3,23 +3,25 @@ internal import ConnectDatabase
 internal import ConnectVerification
 internal import SQLClient
 
-/// The query that detects DDL statements, which PostgreSQL's replication stream does not report
-/// (docs/design/capture.md). For each table, the query computes a fingerprint with three parts:
+/// A query that computes a fingerprint of each table, in order to detect DDL statements. PostgreSQL's replication
+/// stream does not report these statements (docs/design/capture.md).
 ///
-/// - `definition` changes when the table or one of its partitions is altered or added to the publication. It consists
-///   of the row versions (`xmin`) of the relevant catalog rows, so it reveals even a change that was later reverted.
-///   Renames are detected through `pg_type`. The table's row in `pg_class` is unsuitable, because harmless statements
-///   such as `GRANT` also change that row.
-/// - `logging` changes when the stream may have omitted row changes. It includes the table's OID and the versions of
-///   the catalog rows that add the table to the publication. A temporary rename does not change this part. Instead,
-///   `ChangeDecoder` detects the row changes that were made under the temporary name.
+/// A fingerprint has three parts:
+///
+/// - `definition` changes when the table or one of its partitions is altered. It contains the row versions (`xmin`) of
+///   system catalog rows, so it reveals even a change that was later reverted. It omits the version of the table's
+///   `pg_class` row, which harmless statements such as `GRANT` also change. The version of the `pg_type` row reveals a
+///   rename.
+/// - `logging` changes when the stream may have omitted row changes. It contains the table's OID, and the versions of
+///   the catalog rows that add the table to the publication. It does not reveal a temporary rename, which
+///   `ChangeDecoder` handles.
 /// - `storage` changes when the table was temporarily unlogged. It is the OID of the table's TOAST table. `SET
-///   UNLOGGED` and `SET LOGGED` change this OID, whereas `TRUNCATE`, `VACUUM FULL` and `CLUSTER` do not. This part is
-///   omitted if the publication lists the table by name, because PostgreSQL then rejects `SET UNLOGGED`.
+///   UNLOGGED` and `SET LOGGED` change this OID, but `TRUNCATE`, `VACUUM FULL` and `CLUSTER` do not. A table that the
+///   publication lists by name cannot become unlogged, so its fingerprint lacks this part.
 ///
-/// The fingerprint also shows whether a transaction that began to write to the table before the table joined the
-/// publication is still open. The stream omits the early changes of such a transaction. To find these changes, the
-/// connector compares the table with its Kafka topic again after the transaction has ended.
+/// A table can be added to the publication while a transaction is writing to the table. The stream then omits the
+/// writes that the transaction has already made. To handle this case, `definition` also changes when such a transaction
+/// ends. The change makes the connector compare the table with its Kafka topic again.
 struct TableFingerprints {
     private struct Versions {
         /// The row versions (`xmin`) of the system catalog rows that define the table.
@@ -78,7 +80,7 @@ struct TableFingerprints {
             }
     }
 
-    /// Reads the values from which each table's fingerprint is built, such as the row versions (`xmin`) of the table's
+    /// Reads values that change when a DDL statement alters a table, such as the row versions (`xmin`) of the table's
     /// rows in the system catalogs. The result is keyed by table OID.
     private func readVersions() throws -> [UInt32: Versions] {
         let hasFilters = catalog.connection.serverVersion >= 150_000

@@ -10,11 +10,13 @@ struct LastSentTransaction: Equatable {
 
 /// A check that detects whether the PostgreSQL server was restored from a disk snapshot (docs/design/capture.md).
 ///
-/// A restored server keeps its timeline and its replication slots. It writes new transactions at LSNs below the task's
-/// stored source offset. A task that simply resumed at that offset would miss these transactions.
+/// A restored server keeps its timeline and its replication slots, but its WAL goes back to an earlier LSN. New
+/// transactions can then get LSNs below the task's stored source offset. A task that resumed at that offset would miss
+/// these transactions.
 ///
-/// The task therefore starts streaming a little earlier, at the last transaction that it has received. The check passes
-/// if the server sends that transaction again, and then sends no further transaction below the stored offset.
+/// To detect a restore, the task starts streaming at the last transaction that it has already received. The check fails
+/// if the server does not resend that transaction. It also fails if the server sends any other transaction below the
+/// stored offset.
 struct WALReplayCheck {
     enum Verdict {
         /// The stream has not reached the stored offset yet, so it repeats transactions that the task has processed.

@@ -23,16 +23,16 @@ package struct TableCheckTracker: Sendable {
     package struct ComparisonToken: Equatable, Sendable {
         fileprivate let sequence: Int
 
-        /// A token that satisfies no request for a comparison. Use it to record a provisional result: the result
-        /// appears in the table's status, but the requests to compare the table with its topic stay pending.
+        /// The token to pass to `record` for a provisional result of comparing a table with its topic. The result
+        /// appears in the table's status, but the requested comparison does not count as done.
         package static let intermediate = ComparisonToken(sequence: -1)
     }
 
     /// A fingerprint of a captured table's definition, and of the way in which the database logs the table's changes.
     /// If the fingerprint changes, the connector must compare the table with its topic again.
     package struct Fingerprint: Sendable {
-        /// A string that changes whenever a DDL statement may have modified the table's rows. The connector can find
-        /// all of the modified rows by comparing the table with its topic.
+        /// A string that changes whenever a DDL statement may have modified the table's rows. After such a change, the
+        /// connector compares the table with its topic, which is enough to find every modified row.
         let definition: String
         /// A string that describes how the database writes the table's changes to its transaction log. If this string
         /// changes, the connector may have missed some inserts, updates or deletes of the table.
@@ -106,10 +106,11 @@ package struct TableCheckTracker: Sendable {
     /// at the end. If the connector later captures such a table again, the table's topic lacks the changes that were
     /// made in the meantime.
     var absentTables: [String] = []
-    /// The description of an incident that may have lost change events of any table, or nil.
+    /// The description of an incident in which change events may have been lost, if it is unknown which tables were
+    /// affected.
     ///
-    /// The tracker normally records such an incident in each table's entry. If some tables have no entry yet, the
-    /// tracker also keeps the incident here, so that `update` can record it when it adds the missing entries.
+    /// The tracker records such an incident for every table in `entries`. If `entries` does not list all tables yet,
+    /// this property keeps the incident until `update` adds the remaining tables. Otherwise the value is nil.
     var unlistedLoss: String?
     /// The ID that the connector puts into the headers of its events, or nil if the task has never connected to the
     /// database.
@@ -284,8 +285,11 @@ package struct TableCheckTracker: Sendable {
             let delay = min(Self.retryDelayMin << min(entry.failures, 20), Self.retryDelayMax)
             entry.failures += 1
             entry.request?.notBefore = now + max(delay, readingTime)
-            // The comparison of the table with its topic has failed. Show the failure in the table's status if a retry
-            // is scheduled. However, never overwrite an earlier result that reports differing rows.
+            // The comparison of the table with its topic has failed. Store the failure as the table's status, except in
+            // two cases:
+            //
+            // - No request for a comparison is pending.
+            // - The current status reports differing rows. The failure must not hide that result.
             if entry.request != nil, entry.differingRows == nil { entry.outcome = outcome }
         } else {
             // An earlier comparison found differences, and this comparison is inconclusive. It may have missed these

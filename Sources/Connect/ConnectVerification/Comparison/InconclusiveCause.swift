@@ -50,12 +50,12 @@ package enum InconclusiveCause: Equatable, Sendable {
         }
     }
 
-    /// Returns true if this problem of the verification could have produced `finding`, a mismatch between a table and
-    /// its topic. In that case, the mismatch does not prove that the connector has lost a change.
+    /// Returns true if this cause of an inconclusive comparison can explain `finding`, a mismatch between a table and
+    /// its topic. If it can, the mismatch does not prove that the connector has lost a change.
     ///
-    /// - Parameter isKeyless: True if the table has no key. Such a table is compared by counting the copies of each
-    ///   distinct row. A skipped row or an expired record makes a count wrong, which can appear as any kind of
-    ///   mismatch.
+    /// - Parameter isKeyless: True if the table has no key. The comparison of such a table counts the copies of each
+    ///   distinct row. A skipped row or an expired record makes a count wrong, and a wrong count can appear as any kind
+    ///   of mismatch.
     func explains(_ finding: TableComparisonResult.Finding, isKeyless: Bool) -> Bool {
         let lacksRecords = finding == .onlyInTable || finding == .undecided
         return switch self {

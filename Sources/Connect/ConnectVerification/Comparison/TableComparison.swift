@@ -13,9 +13,9 @@ package final class TableComparison {
         ///
         /// In a table without a primary key, the whole row serves as the key. Only there can `count` exceed 1.
         package let inTable: (count: Int64, payload: [UInt8])
-        /// The topic's side of the difference. `count` is the number of rows with this key that the table should have,
-        /// according to the topic. If the table lacks any of these rows, `payload` is the topic's latest encoded record
-        /// that inserted or updated a row with this key.
+        /// What the topic contains for this key. `count` is the number of rows with this key that the table should
+        /// have, according to the topic's records. If the table lacks any of these rows, `payload` is the latest record
+        /// that inserted or updated a row with this key, in encoded form.
         package let inTopic: (count: Int64, payload: [UInt8])
         package let key: RowKey
     }
@@ -35,9 +35,8 @@ package final class TableComparison {
 
     private struct KeyState {
         var history: KeyHistory
-        /// The number of rows with this key in the table. For a table without a primary key, the whole row is the key,
-        /// and identical rows can occur. For such a table, this value also holds the number of copies of the row in the
-        /// topic.
+        /// Counts the table's rows that have this key. If the table has no primary key, the whole row serves as the
+        /// key, and the value has a second counter: the number of these identical rows according to the topic's events.
         var copies = KeylessRowHistory()
         var rowPayload: [UInt8] = []
         var recordPayload: [UInt8] = []
@@ -138,11 +137,11 @@ package final class TableComparison {
         }
     }
 
-    /// Returns true if comparing a set of tables with their topics can still prove that they differ. `group` is the
-    /// index of that set.
+    /// Returns true if the comparison can still prove a difference between a table and its topic in the given group.
+    /// Related tables and topics are compared as one group, and `group` is the group's index.
     ///
-    /// Returns false if the comparison was abandoned. Also returns false if any mismatch that the comparison could find
-    /// would have a known harmless explanation, such as expired records.
+    /// Returns false if the comparison of the group was abandoned. Also returns false if every kind of mismatch already
+    /// has a possible explanation, such as expired records, so that a mismatch would prove nothing.
     package func canFindDifferences(in group: Int) -> Bool {
         !groups[group].result.isAbandoned
             && groups[group].explanations.count < TableComparisonResult.Finding.allCases.count
@@ -153,14 +152,16 @@ package final class TableComparison {
         (groups[group].result.skipCause, groups[group].result.isAbandoned) = (cause, true)
     }
 
-    /// Compares the tables with their topics, key by key. Tables and topics that exchange records form a group, and
-    /// this method returns one result for each group. The caller can add more records afterwards, and compare again.
+    /// Compares the tables with their topics, key by key. The caller can add more records afterwards, and compare
+    /// again.
     ///
     /// - Parameter onProgress: Receives the number of key ranges that have been compared, and the total number of key
     ///   ranges. If `onProgress` throws, the comparison ends.
     /// - Parameter onFinding: Receives each key for which the table and the topic differ. Also receives each key that
     ///   could not be checked because of concurrent changes.
     /// - Parameter onDifference: Receives each difference that a repair can fix.
+    /// - Returns: One result for each destination. A source connector's destinations are topics, and a sink connector's
+    ///   destinations are tables.
     package func compare(
         onProgress: (_ completed: Int, _ total: Int) throws -> Void,
         onFinding: (RowKey) -> Void = { _ in },

@@ -43,8 +43,9 @@ extension RecordLayout {
     /// older schema.
     ///
     /// - Parameter change: The values of the sample insert record and of the sample delete record.
-    /// - Parameter rows: `sample` is the hash of the sample row, and `deleted` is the row that is being deleted. Where
-    ///   the sample delete record has the sample row, the result has `deleted`.
+    /// - Parameter rows: `sample` is the hash of the row in the sample records, and `deleted` is the row that is being
+    ///   deleted. A field of the sample delete record can hold the whole sample row, as Debezium's `before` field does.
+    ///   This method sets such a field to `deleted`.
     private static func applying(
         _ change: (write: Value, delete: Value), to target: Value,
         rows: (sample: ValueDigest, deleted: Value)
@@ -55,8 +56,8 @@ extension RecordLayout {
                 ValueDigest(new) != ValueDigest(written)
             else { continue }
             if ValueDigest(new) == rows.sample {
-                // In the sample delete record, this field holds the entire deleted row, as Debezium's `before` field
-                // does. The record that is being built must likewise hold its own deleted row in this field.
+                // This field of a delete record holds the whole deleted row, like Debezium's `before` field. The sample
+                // record has the sample row here, so substitute the row that is really being deleted.
                 changes[name] = rows.deleted
             } else if new.namedFields != nil {
                 changes[name] = applying((written, new), to: old, rows: rows)

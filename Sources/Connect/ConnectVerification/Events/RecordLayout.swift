@@ -27,11 +27,11 @@ package struct RecordLayout {
     /// The field values that mark a record as a deletion, such as `__deleted=true`. The list is empty if a delete
     /// record has a null row instead.
     private var deletionMarkers: [DeletionMarker] = []
-    /// True if `deletion(after:)` can build correct delete records for this table. A repair needs such records to
-    /// remove rows from the table's topic.
+    /// True if `deletion(after:)` builds the same delete records as the connector would. A repair of the table's topic
+    /// needs delete records to remove rows that no longer exist in the table.
     ///
-    /// `deletion(after:)` imitates the delete records that the connector produces for a sample row. The value is false
-    /// if the imitation would copy data of that sample row, for example in a header.
+    /// The value comes from a test with a sample row. For example, the test fails if the connector puts column values
+    /// into a record header, because `deletion(after:)` cannot compute headers.
     package private(set) var canConstructDeletions = false
 
     package var isKeyless: Bool { keylessColumns != nil }
@@ -134,9 +134,9 @@ package struct RecordLayout {
                 EncodedRowIndex.row(in: $0, before: terminator)
             }
         }
-        // Check that the converter really writes the row before the version string. `rows` holds the bytes before that
-        // string for two events with different rows. If these bytes are equal, they do not contain the row. The version
-        // string then does not mark the end of the row, so return nil.
+        // Check that the converter really encodes the row before the value of `source.version`. The code above has
+        // encoded two events with different rows, and `rows` holds each event's bytes up to that value. If these bytes
+        // are the same for both events, they cannot contain the row, so return nil.
         return rows[0] == rows[1] ? nil : EncodedRowIndex(terminator: terminator, keysMax: keysMax)
     }
 

@@ -1,19 +1,21 @@
 internal import ConnectAPI
 
-/// The methods that derive sample change events from a snapshot event. Each method changes one aspect of the event,
-/// such as the row or the timestamp.
+/// The methods that create sample change events from a snapshot event. Each method changes one part of the event, such
+/// as the row or the timestamp.
 ///
-/// The caller passes the samples through the connector's transforms, and compares the resulting records. The fields
-/// that differ between these records depend on the changed aspect.
+/// The samples show what the connector's transforms do with each part. For example, the caller transforms two events
+/// that differ only in their timestamps. If a field differs between the two results, that field depends on the
+/// timestamp.
 extension ConnectRecord {
     /// The fields of an event's `source` that are the same in all events of a table.
     private static let constantSourceFields = ["connector", "name", "db", "schema", "table"]
     private static let connectorHeader = "__debezium.context.connectorLogicalName"
-    /// The amount by which the timestamps of a sample event are increased. Comparing the records before and after the
-    /// increase shows which of their fields depend on the time.
+    /// The amount that `withOtherMetadata` adds to the timestamps in its copy of a change event. The verification
+    /// converts both the original event and the copy to Kafka records. The differences between the two records reveal
+    /// the fields that depend on the time.
     ///
-    /// The amount must also change fields that hold only a date. It is therefore large enough to exceed one day even in
-    /// a timestamp that counts nanoseconds.
+    /// The amount exceeds one day even if a timestamp counts nanoseconds, so that fields that hold only a date differ
+    /// too.
     private static let largeIncrement: Int64 = 100_000_000_000_001
 
     var createEvent: ConnectRecord { replacing(["op": .string("c")]) }

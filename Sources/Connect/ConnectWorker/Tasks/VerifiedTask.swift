@@ -9,11 +9,11 @@ private import Synchronization
 /// delete the row.
 struct Correction {
     var records: [ProducerRecord]
-    /// The hash that identifies the row in a table without a key. The capture task uses the hash to check whether the
-    /// row has changed since the repair of the topic began. If the row has changed, the task discards this correction.
+    /// The hash of the row to correct. If the table has no key, the capture task uses this hash to check whether the
+    /// row has changed since the repair of the topic began. If the row has changed, the task discards `records`.
     ///
-    /// The hash is nil if this correction deletes the row from the topic. A deletion needs no check, because it stays
-    /// correct even if the table changes concurrently.
+    /// The hash is nil if the row exists only in the topic. `records` then only delete the row, which stays correct
+    /// even if the table changes concurrently.
     var rowHash: Int?
 }
 

@@ -30,9 +30,9 @@ final class SourceScan {
         /// The keys for which the table and the topic differ, and the keys that could not be compared because their
         /// rows changed during the table scan.
         var keys = KeyFilter()
-        /// For each topic, an index of the latest record of each key. The indexes come from the comparison that found
-        /// the differences between the tables and the topics. The repair of these differences reuses the indexes to
-        /// skip the records that equal their table rows, without decoding these records.
+        /// For each topic, an index of the latest record of each key. The indexes were built while the tables were
+        /// compared with their topics, and they show which records matched their table rows. The repair uses the
+        /// indexes to skip the matching records without decoding them.
         var indexes: [String: EncodedRowIndex] = [:]
     }
 
@@ -171,8 +171,8 @@ final class SourceScan {
         var samples: [Sample] = []
         for table in tables {
             try session.reportProgress("listing the tables")
-            // If `TableRouter` could not determine the table's topic, `table.topic` may be the wrong topic. Throw the
-            // router's error, even if its cause has disappeared, so that the table is not compared with that topic.
+            // If `TableRouter` failed to determine the table's topic earlier, throw that error now. `table.topic` is
+            // only a guess in that case, so continuing could compare the table with the wrong topic.
             if let failure = table.routingFailure { throw failure }
             // Read a sample change event from the table. If the topic needs a repair later, the repair copies this
             // event's metadata into the delete events that it writes. These delete events must not look older than the
@@ -232,10 +232,9 @@ final class SourceScan {
             guard repair?.keys.mayContain(row.key) != false else { return }
             let payload = repair == nil ? [] : Correction(record, for: event).payload
             try session.comparison.add(row, to: group, payload: payload)
-            // The comparison detects a duplicate key only if it receives two rows with that key. Here, an earlier row
-            // had the same key, but was left out of the comparison because it matched its record in the topic. Add the
-            // current row a second time as a stand-in for the earlier row. The column values do not matter, because
-            // they are not compared for a duplicate key.
+            // The table has two rows with this key. The first row was identical to the key's record in the topic, so
+            // the scan did not add that row to the comparison. But the comparison must receive two rows to report a
+            // duplicate key, so add the current row twice. The comparison ignores the column values of duplicates.
             if verdict == .duplicatesMatchedRow { try session.comparison.add(row, to: group) }
         }
         // The scan converts rows in the same way as the task does. If the conversion loses a column value, the value is

@@ -137,9 +137,9 @@ final class SourceVerification {
         try reader.markLogPosition()
         var scope = SourceScan.RepairScope(indexes: scan.indexes)
         if session.task == nil {
-            // The connector's task is not running on this worker, so it might never catch up with the database. In that
-            // case, the call of `waitUntilMarkIsReached` below would wait forever. Compare the tables with their topics
-            // first, and skip the wait if all rows already match.
+            // `waitUntilMarkIsReached` below waits until the connector's task has caught up with the database. The task
+            // is not running on this worker, and if it is not running elsewhere either, the wait never ends. So first
+            // compare the tables with their topics, and skip the wait if all rows match.
             try scan.readNewRecords()
             let results = try session.compareTablesWithTopics()
             guard results.contains(where: \.hasFindings) else { return (results, scope) }
@@ -167,9 +167,9 @@ final class SourceVerification {
                     "differingRows": result.differingCount, "repairedRows": result.repairedCount,
                     "skipCause": result.skipCause ?? "",
                 ])
-            // Concurrent writes to a table can prevent an exact count of the differing rows, or a complete repair. In
-            // that case, show the differences that are known so far in the table's status. Also schedule another
-            // comparison, with the backoff that follows a failed comparison.
+            // The result can be incomplete, for example if concurrent writes have prevented the comparison or the
+            // repair of some rows. For an incomplete result, first record the differences found so far, so that the
+            // table's status shows them. Then record the comparison as failed, which schedules a retry after a backoff.
             let needsRetry =
                 token != .intermediate && result.differingCount > 0
                 && (result.hasUndecidedKeys || isRepairUnfinished || dependsOnFailedRouting(result))

@@ -26,12 +26,12 @@ final class TableRouter {
         (self.session, self.reader) = (session, reader)
     }
 
-    /// True if the router cannot tell yet whether several tables share a topic. This is the case if both conditions
-    /// hold:
+    /// True if the router cannot tell yet whether the connector's transforms send any table's events to a different
+    /// topic. If they do, several tables could share one topic.
     ///
-    /// - The topic of some table is unknown, because the query for a sample row of that table has failed. The query may
-    ///   succeed in a later verification.
-    /// - For all other tables so far, the connector's transforms have left the topic unchanged.
+    /// The value is true if the router has found no such table so far, but has failed to read a sample row from at
+    /// least one table. Without a sample row, the router cannot determine that table's topic. A later verification may
+    /// be able to read the row.
     var isProvisional: Bool { hasUnroutedTable && !hasReroutedTable }
 
     /// Returns the tables that were selected for verification. The result also includes every other table that shares a

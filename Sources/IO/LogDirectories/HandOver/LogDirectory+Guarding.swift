@@ -9,13 +9,13 @@ extension LogDirectory {
         return try JournalFile.status(in: path, on: fileSystem) != .hasLiveEntries
     }
 
-    /// Durably creates the `KafkaGuard` subdirectory. Apache Kafka cannot start while this subdirectory exists. Call
-    /// this method before the first change to a log, and before the clean shutdown marker is removed.
+    /// Durably creates the `KafkaGuard` subdirectory, which prevents Apache Kafka from starting. Call this method
+    /// before the first change to a log, and before the clean shutdown marker is removed.
     ///
-    /// If the previous process stopped cleanly or ran without a journal, a missing or corrupt journal is harmless. This
-    /// method replaces such a journal with an empty journal before it creates the subdirectory. Otherwise a later
-    /// startup would find the subdirectory without a valid journal, and would wrongly conclude that records may have
-    /// been lost.
+    /// If a startup finds this subdirectory but no valid write-ahead journal, it concludes that records may have been
+    /// lost. To avoid a false alarm, this method first replaces a missing or corrupt journal with an empty journal. It
+    /// does so only if the old journal cannot have held records, because the previous process stopped cleanly or used
+    /// no journal.
     ///
     /// - Parameter salt: A random value for the header of a new journal.
     public func createGuard(salt: @autoclosure () -> UInt32) throws(LogError) {

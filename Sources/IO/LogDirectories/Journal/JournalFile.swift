@@ -123,9 +123,12 @@ public struct JournalFile: Sendable {
         return scanner.isDamaged
     }
 
-    /// Returns the header to write when the journal is emptied. Normally, the result is `empty` with the
-    /// `initializedBytes` of the current header. The file then keeps its size, and does not have to grow again. If the
-    /// journal is damaged, or if its capacity or format has changed, the result is `empty` itself.
+    /// Returns the header to write when the journal is emptied.
+    ///
+    /// Normally, the method copies the size of the ring buffer's initialized part (`initializedBytes`) from the current
+    /// header into `empty`, and returns the result. This lets the journal file keep its size, so that it does not have
+    /// to grow again. If the journal is damaged, or if its capacity or format has changed, the method returns `empty`
+    /// unchanged.
     ///
     /// - Parameter empty: The header of an empty journal. This header has a new random salt, which invalidates the old
     ///   entries that remain in the file.
@@ -137,10 +140,9 @@ public struct JournalFile: Sendable {
         else { return empty }
         var kept = empty
         kept.initializedBytes = header.initializedBytes
-        // Make sure that the next startup will see an empty, undamaged journal. That startup will scan the ring buffer
-        // from the start position in the new header (`kept`), whereas the scan above used the old header's start
-        // position. So scan again with the new header, and reuse the ring buffer only if it shows no entries and no
-        // damage.
+        // Scan the ring buffer with the new header (`kept`), as the next startup will do. This scan starts at a
+        // different position than the scan above, so its result can differ. Reuse the ring buffer only if this scan
+        // finds no entries and no damage.
         var hasGroups = false
         return try forEachGroup(under: kept) { _ in hasGroups = true } || hasGroups ? empty : kept
     }

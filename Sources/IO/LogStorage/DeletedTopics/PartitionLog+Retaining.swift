@@ -14,9 +14,10 @@ extension PartitionLog {
     ) throws(LogError) -> (path: String, state: DeletedLogState)? {
         guard isOnDisk else { return nil }
         var state = DeletedLogState(of: self, highWatermark: highWatermark)
-        // The manifest file can still hold offsets from an earlier deletion of this topic, if a crash interrupted the
-        // topic's undeletion. After such a crash, the log was opened without its checkpoints, so its current offsets
-        // may be too low. For each offset, use the higher of the stored value and the current value.
+        // This topic may have been deleted before, and a crash may have interrupted its undeletion. The broker then
+        // opened the log without its checkpoints, so offsets such as the high watermark may now be too low. The
+        // manifest file still has the values that the first deletion saved. For each offset, use the higher of the
+        // saved value and the current value.
         if let earlier = local.manifest.head.retained, earlier.logEndOffset == state.logEndOffset {
             state.logStartOffset = max(state.logStartOffset, earlier.logStartOffset)
             state.cleanedUpTo = max(state.cleanedUpTo, earlier.cleanedUpTo)

@@ -72,10 +72,10 @@ public struct OfflineHandOver {
         forEachPendingDirectory { run, directory, id throws(LogError) in
             try run.replayJournal(of: directory, id)
         }
-        // Complete the interrupted replica moves and log rebuilds in all log directories first, and remove old logs
-        // only afterwards. Both operations write a future log, and rename the old log's directory once the future log
-        // is complete. Removing the renamed directory too early would destroy the only proof that the future log is
-        // complete.
+        // Finish the interrupted replica moves and log rebuilds in all log directories before removing any old log. A
+        // move or a rebuild writes a future log. When the future log is complete, the broker renames the old log's
+        // directory. That renamed directory is the only proof that the future log is complete, so it must still exist
+        // in this step.
         forEachPendingDirectory { run, directory, _ throws(LogError) in
             try run.completeSwaps(in: directory)
         }

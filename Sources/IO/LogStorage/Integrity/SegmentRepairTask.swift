@@ -70,9 +70,11 @@ struct SegmentRepairTask: SegmentRewriteTask {
     /// The last batch read from the local segment, which is not written yet. The repair writes it once the next batch
     /// is found not to overlap its offsets.
     private var held: RecordBatchView?
-    /// A checksum of the base offsets and leader epochs of the batches that the repair has written so far. It covers
-    /// only the sparse spans, which are the runs of batches that have offset gaps. The log's manifest file stores a
-    /// checksum for each sparse span, and `finish` verifies this value against their sum.
+    /// The sum of the hashes of the batches that the repair has written so far. Each hash covers a batch's base offset
+    /// and leader epoch. The sum includes only the batches in the parts of the segment that have offset gaps.
+    ///
+    /// The log's manifest file stores the expected hashes for these parts. `finish` adds them up, and fails if the two
+    /// sums differ.
     private var sparseDigest: UInt64 = 0
 
     /// - Parameters:

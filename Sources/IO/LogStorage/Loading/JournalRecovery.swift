@@ -58,13 +58,14 @@ public struct JournalRecovery: Sendable {
                 continue
             }
             if log.cause == .noManifest {
-                // Skip the journal entries if the log no longer needs them, or if they belong to an earlier topic with
-                // the same name.
+                // Skip the journal entries if the log already has their records, or if the entries belong to an earlier
+                // topic with the same name.
                 //
-                // A log syncs its topic ID to its directory before it writes its first journal entry. A directory
-                // without a topic ID has thus written no entries, and normally belongs to a recreated partition.
-                // However, if the checkpoint files show that the partition had records, assume that the entries belong
-                // to this log.
+                // If the log's directory has no topic ID, the checkpoint files decide which topic the entries belong
+                // to:
+                // - If these files show that the partition had records, assume that the entries belong to this log.
+                // - Otherwise, assume that they belong to an earlier topic. A log always syncs its topic ID before it
+                //   writes its first journal entry.
                 guard recoveryPoints[name] ?? .zero < end,
                     try topicID(ofLogAt: path).map({ $0 == log.source.topicID }) ?? isCheckpointed,
                     try !ReadOnlyLog(in: path, on: fileSystem).reaches(end)

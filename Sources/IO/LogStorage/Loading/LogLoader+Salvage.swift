@@ -48,9 +48,10 @@ extension LogLoader {
             // Keep the removed data for an operator: save the truncated bytes in a new file, and move the later
             // segments into the same directory.
             //
-            // Each of these files is named after its first offset. The new file normally starts at `point.offset`, but
-            // a corrupt value could equal the base offset of a moved segment. To keep the names distinct, limit the new
-            // file's offset (`first`) to a value below the moved segments.
+            // Each of these files is named after its first offset. For the new file, that is normally the truncation
+            // offset (`point.offset`). After corruption, however, the truncation offset can equal the base offset of a
+            // moved segment. To avoid a name collision, keep the new file's offset (`first`) below the base offsets of
+            // the moved segments.
             let first = max(
                 point.segment,
                 min(point.offset, moved.first.map { $0.baseOffset - 1 } ?? point.offset))

@@ -206,13 +206,13 @@ extension LogLoader {
         }
     }
 
-    /// Lowers the recovery point to the first corrupt batch, so that the next startup scans that batch again. The batch
-    /// stays in the log until it is repaired from another replica, and the broker does not store which batches are
-    /// corrupt. Without a new scan, the restarted replica would consider the batch intact and join the ISR.
+    /// Lowers the recovery point to the first corrupt batch, so that the next startup finds the corruption again. The
+    /// broker does not store which batches are corrupt. If it restarted before the batch is repaired, it would
+    /// otherwise consider the log intact and join the ISR.
     ///
-    /// This method ignores the segments that end below the recovery point. The cleaner may have compacted these
-    /// segments, and compacted segments must stay below the recovery point. Apache Kafka does not verify these segments
-    /// at startup either.
+    /// The recovery point is never lowered into a segment that ends below it. Such a segment may be compacted, and
+    /// compacted segments are only allowed below the recovery point. Apache Kafka does not verify these segments at
+    /// startup either.
     private func lowerRecoveryPointToCorruption() {
         guard policy == .keep else { return }
         let corruption = local.segments.lazy.filter { $0.nextOffset >= log.recoveryPoint }
@@ -228,12 +228,12 @@ extension LogLoader {
         guard log.configuration.tracksProducers else { return }
         let findings = Dictionary(
             uniqueKeysWithValues: examined.map { ($0.segment.baseOffset, $0) })
-        // Restore the producer state by replaying the batches from `replayStart` on. `replayStart` lies after all
-        // offset ranges whose records may be missing.
+        // Restore the producer state by replaying the batches from `replayStart` on. That offset is above all ranges
+        // whose records may be missing.
         //
-        // The replay also restores the transaction index entries, which recovery removed for every batch that it
-        // scanned. If recovery scanned a segment's batches below `replayStart`, the replay does not restore all entries
-        // of that segment. Rebuild the transaction indexes of these segments first.
+        // Recovery has removed the transaction index entries of all batches that it scanned. The replay adds these
+        // entries back, but only from `replayStart` on. So first rebuild the transaction index of each segment in which
+        // the scan began below `replayStart`.
         let replayStart = max(
             tailStart, local.segments.last(where: \.isMissing)?.nextOffset ?? .zero,
             log.unconfirmedGaps.last?.upperBound ?? .zero)
@@ -246,9 +246,9 @@ extension LogLoader {
             let entries = try segment.transactionIndex.transactions()
             guard let claims = findings[segment.baseOffset]?.task.claims, claims.end.position > 0
             else {
-                // The log's manifest file has no digest with which to verify this segment's transaction index. For
-                // example, the manifest was lost, or a compaction was interrupted. If the index must be verified, the
-                // only way is to rebuild it from the segment's batches.
+                // The log's manifest file has no checksum for this segment's transaction index, for example because the
+                // manifest was lost or a compaction was interrupted. Rebuild the index from the segment's batches,
+                // unless the caller trusts indexes that have no checksum.
                 return verifiesUnclaimedIndexes && canRebuildIndex(of: segment)
             }
             let claimed = entries.prefix { $0.lastOffset < claims.end.offset }

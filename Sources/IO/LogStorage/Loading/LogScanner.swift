@@ -106,10 +106,11 @@ struct LogScanner {
         guard try assessEpoch(of: header) == .plausible else { return false }
         guard header.baseOffset > point.offset else { return true }
         guard claim != nil || header.nextOffset <= task.gapEnd else { return false }
-        // This batch follows an offset gap. Either the gap is real, or corruption has increased the batch's base
-        // offset. Reject the batch if the next batch starts before this batch's end, but would fit if this batch were
-        // moved back to close the gap. If the next batch would overlap even the moved batch, the next batch is the
-        // corrupt one, so accept this batch.
+        // This batch follows an offset gap. Either the gap is real, or the batch's base offset is corrupt. Use the next
+        // batch to decide. For example, the scanner expects offset 100, but this batch has the offsets 150 to 159:
+        // - If the next batch starts at 160 or later, the gap is plausible. Accept this batch.
+        // - If the next batch starts between 110 and 159, this batch's base offset is too high. Reject this batch.
+        // - If the next batch starts below 110, the next batch is corrupt. Accept this batch.
         let following = try search.validHeader(at: point.position + header.sizeInBytes)
         let overlapped = consecutiveEnd(of: header)..<header.nextOffset
         return !overlapped.contains(following?.baseOffset ?? header.nextOffset)
@@ -188,8 +189,8 @@ struct LogScanner {
     ///
     /// - Parameter position: The byte position at which the corrupt range ends.
     /// - Parameter offset: The log offset at which the corrupt range ends.
-    /// - Parameter claim: The consecutive batches that the log's manifest file lists as synced at the scanner's current
-    ///   position, if any.
+    /// - Parameter claim: The entry of the log's manifest file that covers the scanner's current position, or nil if
+    ///   there is no such entry. The entry describes a range of batches that were synced to disk.
     private func damage(upTo position: Int, _ offset: Offset, _ claim: LocatedSpan?) -> Fault? {
         guard offset > point.offset, isWithinSegment(offset),
             position <= claim?.end.position ?? position,

@@ -147,9 +147,9 @@ extension PartitionLog {
                 try write(bytes[written..<written + runBytes], headers[run])
                 written += runBytes
                 try roll(before: header, now: now)
-                // Call `permitGap` again, because rolling the segment may have undone the earlier call. A roll can
-                // flush the log, and the first flush after a truncation withdraws the permission for offset gaps above
-                // the log end offset.
+                // Mark the offset gap as valid in the log's manifest again, because the roll may have removed that
+                // mark. A roll can flush the log, and the first flush after a truncation removes the marks for all gaps
+                // beyond the log end offset.
                 if let endAfterGap { try permitGap(beforeBatchEndingAt: endAfterGap) }
                 run = index..<index
                 runBytes = 0

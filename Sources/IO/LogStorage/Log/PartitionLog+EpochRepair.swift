@@ -49,10 +49,11 @@ extension PartitionLog {
         return true
     }
 
-    /// Durably removes entries from the log's manifest file before a repair changes the leader epochs of batches. The
-    /// entries depend on these epochs, so the repair would make the entries wrong.
+    /// Prepares the log's manifest file for a repair that changes the leader epochs of batches. The manifest describes
+    /// the log's batches, including their leader epochs, so the repair would make that description wrong.
     ///
-    /// The removal covers all batches from the byte position `position` in the segment `first` to the end of the log.
+    /// This method durably removes the description of all batches from the byte position `position` in the segment
+    /// `first` to the end of the log.
     private func forgetSpans(from first: Segment, at position: Int, _ offset: Offset)
         throws(LogError)
     {

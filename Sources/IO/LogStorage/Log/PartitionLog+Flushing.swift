@@ -183,13 +183,13 @@ extension PartitionLog {
 
     /// True if a producer snapshot must exist at the log end offset when the log is closed.
     ///
-    /// The value can be true even if the active segment is empty. The last segment roll wrote the snapshot in that
-    /// case, but a power failure or log recovery may have removed the file since.
+    /// If the active segment is empty, the last segment roll has already written this snapshot. The value can still be
+    /// true, because a power failure or log recovery may have removed the snapshot file.
     private var needsSnapshotAtClose: Bool {
         if active.size > 0 { return true }
-        // The active segment is empty, so the snapshot would be at the segment's base offset. Such a snapshot must
-        // cover all earlier records. Write it only if no records are missing and the producer state reaches the log end
-        // offset. The producer state falls short if the log rolled to a higher offset and the next append failed.
+        // The active segment is empty, so the snapshot would be at that segment's base offset, and must reflect all
+        // earlier records. This requires that no records are missing, and that the producer state is at the log end
+        // offset. The state can be behind if the log rolled to a higher offset and the next append failed.
         return size > 0 && health.missingRanges.isEmpty && !needsGapConfirmation
             && producers?.mapEndOffset == logEndOffset
     }

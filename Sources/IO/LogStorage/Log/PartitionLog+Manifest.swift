@@ -77,13 +77,13 @@ extension PartitionLog {
         try local.storeManifestIfPossible(by: .now)
     }
 
-    /// Takes over the health state (`loss` and `needsRebuild`) of `source`, the log that this log replaces. This log
-    /// must already be complete. The next flush makes the change durable.
+    /// Copies the health state (`loss` and `needsRebuild`) from `source`, the log that this log replaces. This log must
+    /// already contain all of its records. The next flush makes the change durable.
     ///
     /// - Parameter isRebuilt: True if this log's records were fetched from the leader, and false if they were copied
-    ///   from `source`. Records from the leader need no repair, so true clears `needsRebuild` and
-    ///   `loss.unreliableOffset`. The value is also stored in the manifest file, so that a restarted broker can finish
-    ///   an interrupted replacement.
+    ///   from `source`. Records from the leader need no repair, so a rebuilt log inherits neither `needsRebuild` nor
+    ///   `loss.unreliableOffset`. The method also stores `isRebuilt` in the manifest file, so that a restarted broker
+    ///   can finish an interrupted replacement.
     public func inheritHealth(of source: PartitionLog, isRebuilt: Bool) throws(LogError) {
         try setNeedsRebuild(source.needsRebuild && !isRebuilt)
         var inherited = source.loss
@@ -209,9 +209,9 @@ extension PartitionLog {
     public func setNeedsRebuild(_ needsRebuild: Bool) throws(LogError) {
         guard self.needsRebuild != needsRebuild else { return }
         local.manifest.edit { $0.needsRebuild = needsRebuild }
-        // If the disk is full, this call leaves the `needsRebuild` flag in memory only. That is safe: the flag matters
-        // only once the follower appends a batch after an offset gap, and that append writes the manifest file,
-        // including the flag.
+        // Write the flag to the manifest file. On a full disk the write can fail, and a crash would then lose the flag.
+        // That is safe, because the log lacks no records until the follower appends a batch that skips offsets. That
+        // append writes the manifest file again, including the flag.
         if isOnDisk { try local.storeManifestIfPossible(by: .now) }
     }
 

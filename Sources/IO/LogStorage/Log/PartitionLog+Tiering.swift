@@ -208,9 +208,9 @@ extension PartitionLog {
     public func markTiered() throws(LogError) {
         guard !isTiered else { return }
         try ensureFilesExist()
-        // Store `isTiered` and the log start offset in one write of the manifest file. For a log that is not tiered,
-        // recovery raises an outdated start offset to the first local segment. For a tiered log, recovery uses the
-        // stored start offset unchanged, so that offset must be up to date.
+        // Update the stored log start offset in the same manifest write that sets `isTiered`. Until now, an outdated
+        // start offset was harmless, because recovery raises it to the first local segment. Once `isTiered` is set,
+        // recovery no longer makes that correction.
         local.manifest.edit { ($0.isTiered, $0.startOffset) = (true, earliestOffset) }
         do throws(LogError) {
             try local.storeManifest(by: .now)

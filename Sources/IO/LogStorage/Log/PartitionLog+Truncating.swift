@@ -32,9 +32,9 @@ extension PartitionLog {
     public func prepareTruncation(to offset: Offset) throws(LogError) -> ManifestSync? {
         guard isOnDisk, offset < logEndOffset, offset >= segments[0].baseOffset else { return nil }
         let span = try remainingSpans(afterTruncatingTo: offset).spans.last
-        // If the log would end below its start offset, leave all the work to `truncate`. Preparing such a truncation
-        // would store a lower log start offset in the manifest file. If the caller then never truncated the log,
-        // deleted records would become visible again.
+        // Do not prepare a truncation to below the log start offset. `truncate` handles that case alone. The
+        // preparation would lower the log start offset in the manifest file, but the caller might never call
+        // `truncate`. The deleted records below the old log start offset would then become visible again.
         guard span.end.offset >= logStartOffset else { return nil }
         try endCleaning()
         try withdrawClaims(after: span, lowersStart: true, by: .nextFlush)

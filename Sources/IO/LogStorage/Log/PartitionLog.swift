@@ -63,9 +63,10 @@ public final class PartitionLog {
 
     /// A summary of what was found and repaired while the log was opened.
     public internal(set) var recoveryReport = LogRecoveryReport()
-    /// The lower and upper bounds of the recovery point that the checkpoint file currently stores for this log. The
-    /// bounds are equal if the stored value is known. They can differ while the file is being rewritten, for example,
-    /// because the file may hold either the old or the new value.
+    /// The range of values that the checkpoint file may currently hold as this log's recovery point.
+    ///
+    /// If the stored value is known, the range contains only that value. The value is not always known. For example,
+    /// while the file is being rewritten, it may hold either the old or the new recovery point.
     private var checkpointedRecoveryPoints = Offset.zero...Offset.zero
     /// The offset below which the log has been compacted. It is the value for the cleaner checkpoint.
     public internal(set) var cleanedUpTo = Offset.zero
@@ -163,9 +164,10 @@ public final class PartitionLog {
     /// while the file is being written, because the file may then contain the old or the new recovery point.
     public var maxCheckpointedRecoveryPoint: Offset { checkpointedRecoveryPoints.upperBound }
 
-    /// A lower bound on this log's recovery point in the checkpoint file. While the file is being rewritten, it can
-    /// contain either the old or the new recovery point, so only a bound is known. Log recovery never verifies the
-    /// segments below this offset.
+    /// The lowest recovery point that the checkpoint file may currently store for this log. The exact value is unknown
+    /// while the file is being written, because the file may then contain the old or the new recovery point.
+    ///
+    /// After a crash, log recovery does not verify the segments below this offset.
     public var minCheckpointedRecoveryPoint: Offset { checkpointedRecoveryPoints.lowerBound }
 
     /// True if a truncation or log recovery lowered the recovery point below the checkpointed value. The owner must

@@ -4,12 +4,14 @@ internal import Records
 
 /// A corruption check for the record batches that a fetch reads from disk. Any thread can run the check.
 ///
-/// The check verifies that the offsets of each batch follow the offsets of the preceding batch, and do not exceed the
-/// response's end offset. It does not verify the offset of the first batch, because the caller can pass in a part from
-/// the middle of the response.
+/// The check verifies each batch's CRC and leader epoch. It also verifies that the batches are in offset order, have no
+/// unexpected offset gaps, and do not go beyond the response's end offset.
 ///
-/// `PartitionLog.read` does the other offset checks beforehand. It verifies the offset of the response's first batch.
-/// If the batches have offset gaps, it also compares them with the hashes in the log's manifest file.
+/// Two other checks are left to `PartitionLog.read`, which runs earlier:
+///
+/// - It verifies the base offset of the response's first batch.
+/// - If the log has offset gaps, it verifies the batches against the hashes that the log's manifest file stores for
+///   them.
 public struct ReadCheck: Sendable {
     public enum Outcome: Hashable, Sendable {
         /// All batches are valid, ignoring a partial batch at the end. The value is the total size in bytes of the

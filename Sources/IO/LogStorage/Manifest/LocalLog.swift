@@ -126,20 +126,20 @@ final class LocalLog {
     /// - Parameter offsets: The offset range of the segments whose files have changed, or nil if no file has changed.
     func spansChanged(in offsets: Range<Offset>? = nil) {
         if offsets?.contains(syncedSpan.end.segment) == true {
-            // The log is synced up to the end of `syncedSpan`. That position lies in a segment whose file has changed.
-            // Move the position forward to the start of the next segment, or to the end of the log if there is no next
-            // segment.
+            // The end of `syncedSpan` is the position up to which the log is synced. The segment file that contains
+            // this position has changed, so the position is no longer valid. Replace it with the start of the next
+            // segment, or with the end of the log if there is no next segment.
             //
-            // This marks no unsynced data as synced. A segment in `offsets` is either fully synced, or has no bytes
+            // The new position skips no unsynced data. The changed segment is either fully synced, or has no bytes
             // after the old position.
             let later = segments.first { $0.baseOffset > syncedSpan.end.segment && !$0.isMissing }
             syncedSpan = later.map { LogSpan(emptyAt: $0.baseOffset) } ?? active.spans.last
         }
         manifest.abandonBody(isOutdated: true)
         manifest.editSpans { manifest in
-            // The manifest's body is a list of the log's older batches. The list can cover only a part of its last
-            // segment. Remove that segment from the list and add it again, so that the list does not mix outdated and
-            // current information about the segment.
+            // The manifest's body lists the log's older batches, and can end in the middle of a segment. Remove all
+            // entries for that segment, and then list the segment's batches again. Otherwise the manifest could contain
+            // both outdated and current entries for the same segment.
             let segment = manifest.bodyEnd?.segment
             manifest.removeBodySpans { $0.end.segment == segment }
             claim(in: &manifest)
@@ -162,10 +162,9 @@ final class LocalLog {
         let removed = segments[segmentIndex(for: span.end.segment)...]
         manifest.edit { head in
             head.generation += 1
-            // Recovery normally uses the manifest to tell valid offset gaps from lost records, but the manifest will no
-            // longer describe the truncated batches. If the broker crashes before the truncation is durable, these
-            // batches are still on disk. Raise `unlistedEnd` so that their gaps do not look like lost records: recovery
-            // accepts every gap below that offset.
+            // The truncation removes batches from the manifest before it removes them from disk. After a crash between
+            // these steps, recovery finds batches that the manifest does not list, and could mistake their offset gaps
+            // for lost records. To prevent this, raise `unlistedEnd`, the offset below which recovery accepts all gaps.
             if removed.contains(where: \.mayHaveGaps) {
                 head.unlistedEnd = max(head.unlistedEnd, oldEnd)
             }

@@ -214,11 +214,11 @@ final class ManifestFile: Sendable {
         state.withLock { change(&$0.manifest) }
     }
 
-    /// Updates the manifest in memory by calling `claim`. If the manifest's header has changed, writes the header to
-    /// the file.
+    /// Updates the manifest in memory by calling `claim`. If the manifest's head (the fixed-size block at the start of
+    /// the file) has changed, writes the head to the file. If that write finds the file missing, this method calls
+    /// `claim` a second time and recreates the file.
     ///
-    /// - Parameter claim: A closure that adds the log's synced batches to the manifest. If the manifest file turns out
-    ///   to be missing, this method calls the closure again and recreates the file.
+    /// - Parameter claim: A closure that adds the log's synced batches to the manifest.
     /// - Returns: The sequence number of the latest write to the file. Each write has a higher number than the write
     ///   before it.
     @discardableResult
@@ -341,12 +341,12 @@ final class ManifestFile: Sendable {
 
     /// Records that a flush has synced the log's segments and the manifest writes in `request`.
     ///
-    /// The manifest file has a body, which lists the log's older batches, and a head, which points to the body. A newly
-    /// written body is used only after it has been synced. If this flush has synced a new body, this method points the
-    /// in-memory head to that body.
+    /// The manifest file consists of a body, which lists the log's older batches, and a head, which points to the body.
+    /// The head must point only to a synced body. If this flush has synced a newly written body, this method updates
+    /// the in-memory head to point to the new body.
     ///
-    /// - Parameter claim: A closure that adds the synced batches to the manifest. It is called only after a switch to a
-    ///   new body.
+    /// - Parameter claim: A closure that adds the synced batches to the manifest. The method calls it only if the flush
+    ///   has synced a new body.
     func syncCompleted(_ request: SyncRequest, claim: (inout LogManifest) -> Void) {
         let hasPendingBody = state.withLock { state in
             state.didSync(request.write)

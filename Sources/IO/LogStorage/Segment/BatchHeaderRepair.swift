@@ -12,8 +12,8 @@ internal import Records
 /// - For the length field, the repair searches for a length with which the CRC matches.
 /// - For the base offset and the leader epoch, the caller supplies the values from the log's manifest file.
 ///
-/// A patch that was found by a search is only a guess. The broker uses a guess to distinguish corruption from a torn
-/// write, but never writes a guess to the file. The offline commands also write guesses (decision 0507).
+/// The result of a search is only a guess. The broker uses a guess only to distinguish corruption from a torn write.
+/// Only offline commands, such as `martlet storage accept-loss`, apply a guess to the batch (decision 0507).
 struct BatchHeaderRepair {
     private typealias Field = RecordBatchHeader.FieldOffset
 

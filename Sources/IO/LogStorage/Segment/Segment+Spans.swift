@@ -99,12 +99,14 @@ extension Segment {
         }
     }
 
-    /// Returns the byte position of the batch for `offset`, like `position(of:)`, and verifies the result. A corrupt
-    /// base offset in the segment can make `position(of:)` return the wrong batch. This method throws in that case.
+    /// Returns the byte position of the batch that contains `offset`. Unlike `position(of:)`, this method throws if a
+    /// corrupt base offset makes the lookup find the wrong batch.
     ///
-    /// The method checks that the batch contains `offset`. If the batch ends below the offset `bound`, the method also
-    /// checks that the next batch follows without an offset gap. Both checks apply only to offset ranges that have no
-    /// gaps according to the log's manifest.
+    /// The method can detect this only in a part of the segment that has no offset gaps, according to the log's
+    /// manifest file. In such a part, the batch must contain `offset`, and the next batch must start at the offset
+    /// where this batch ends.
+    ///
+    /// - Parameter bound: The next batch is checked only if the found batch ends below this offset.
     func verifiedPosition(of offset: Offset, below bound: Offset) throws(LogError) -> Int {
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
         let position = try position(of: offset)
@@ -115,9 +117,9 @@ extension Segment {
     private func verifyBatch(at position: Int, containing offset: Offset, below bound: Offset)
         throws(LogError)
     {
-        // The log's manifest divides the segment into ranges of batches (`LogSpan`). Look up the range by `offset` and
-        // not by `position`. If a batch has a corrupt base offset, the caller may have computed a wrong `position` that
-        // lies in a later range.
+        // Find the range of batches (`LogSpan`) that contains `offset` according to the log's manifest. Do not search
+        // by `position`, because `position` is the value that this method verifies. A corrupt base offset can make
+        // `position` point into a later range.
         let index = spans.all.firstIndexAfter { $0.end.offset > offset }
         guard index < spans.all.count, case .consecutive = spans.all[index].kind else { return }
         let end = spans.all[index].end
@@ -195,8 +197,8 @@ extension SegmentSpans {
 }
 
 extension LocatedSpan {
-    /// Computes a digest of this span's batch headers in `file`, and returns true if it differs from the digest in the
-    /// log's manifest file.
+    /// Returns true if the batch headers in `file` do not match their digest in the log's manifest file. The check
+    /// covers only this span, which is a sequence of adjacent batches.
     ///
     /// Returns false if a header is unreadable, or if the manifest has no digest for this span. The manifest stores
     /// digests only for spans with offset gaps.

@@ -93,9 +93,9 @@ extension SetAsideStore {
         } catch {
             entry.topicID = nil
         }
-        // A log's first sync makes its topic ID durable, so a log without a topic ID has never been synced. Its records
-        // can still have been acknowledged, if the topic acknowledges writes before syncing them. Report the records as
-        // "possibly committed" instead of "committed".
+        // If the log has no topic ID, report its records as only "possibly committed". The first sync of a log stores
+        // its topic ID, so this log has never been synced. Its records can therefore be committed only if the topic
+        // acknowledges writes before syncing them.
         if entry.topicID == nil, entry.impact == .committed { entry.impact = .possiblyCommitted }
     }
 }

@@ -75,14 +75,16 @@ package struct PartitionCopy {
     /// The largest number of producers in `inputTopics`. At this limit, the entry with the lowest producer ID is
     /// dropped.
     static let inputProducersMax = 10_000
-    /// The maximum number of entries in `lagSamples`, and the minimum time between two entries. A full list accepts no
-    /// new samples. The mirror later has to measure its lag from an older sample, which makes the reported lag too
-    /// high.
+    /// The maximum number of entries in `lagSamples`. The mirror adds at most one sample per `lagSampleInterval`, and
+    /// drops new samples while the list is full. In place of a dropped sample, the mirror uses an older sample, so it
+    /// overestimates its lag.
     private static let lagSamplesMax = 600
     private static let lagSampleInterval = Duration.seconds(1)
-    /// The lag at which the mirror assumes that compaction on the source may have removed tombstones before the mirror
-    /// could copy them. The mirror does not rely on a longer `delete.retention.ms`, because someone may have lowered
-    /// that config temporarily without the mirror noticing.
+    /// If the mirror lags by at least this much, it assumes that the source cluster's compaction may have removed
+    /// tombstones that the mirror has not copied yet.
+    ///
+    /// This limit applies even if the topic's `delete.retention.ms` is much longer. Someone could have lowered that
+    /// config for a while without the mirror noticing.
     private static let trustedLagMax = Duration.seconds(2)
 
     package let partition: TopicPartition
@@ -158,16 +160,15 @@ package struct PartitionCopy {
 
     // MARK: Cuts
 
-    /// A version number for the high watermarks that the mirror has read from the source cluster. The mirror uses these
-    /// high watermarks to compute the offset at which a failover would end the log. The number changes when the high
-    /// watermarks read so far are no longer safe for that purpose, for example after the source log was compacted.
+    /// A counter that increases whenever the high watermarks that the mirror has read from the source partition become
+    /// unsafe as truncation points for a failover. For example, a compaction of the source log makes them unsafe.
     ///
-    /// The value is nil while that offset cannot be computed:
+    /// The value is nil while the mirror cannot choose any truncation point. That is the case in these situations:
     ///
-    /// - until the last copied batch has been compared with the source cluster's log;
-    /// - after copying has failed;
-    /// - while the mirror skips records that the source has deleted;
-    /// - while the check for missed tombstones (`check`) is pending.
+    /// - The last copied batch has not been compared with the source log yet.
+    /// - Copying has failed.
+    /// - The mirror is skipping records that the source has deleted.
+    /// - The check for missed tombstones (`check`) has not finished.
     package var generation: Int64? {
         tracker.confirmedEpoch == nil || failure != nil || beforeSkip != nil || check != nil
             ? nil : generationNumber
@@ -187,8 +188,11 @@ package struct PartitionCopy {
     /// The group offsets that the mirror has read so far, if the partition belongs to `__consumer_offsets`.
     package var offsetsSnapshot: OffsetsSnapshot { OffsetsSnapshot(tracker: tracker) }
 
-    /// Moves the committed and aborted transactions from `tracker` to `endedTransactions`, and updates `inputTopics`.
-    /// Also applies the consumer offset commits that `tracker` has buffered since the call of `holdChanges()`.
+    /// Collects what `tracker` has learned from the batches that the mirror has copied:
+    ///
+    /// - Moves the committed and aborted transactions to `endedTransactions`.
+    /// - Records in `inputTopics` the topics for which each producer has committed consumer group offsets.
+    /// - Makes `tracker` apply the group offset commits that it has buffered.
     private mutating func collectEndedTransactions() {
         for transaction in tracker.transactions {
             if transaction.markerOffset != nil { endedTransactions.append(transaction) }
@@ -289,11 +293,13 @@ package struct PartitionCopy {
         if !read.batches.isEmpty { isLastBatchCompacted = read.endsWithCompactedBatch }
         collectEndedTransactions()
         tracker.confirmedEpoch = fetch.leaderEpoch
-        // The mirror uses high watermarks that it has read from the source as the offsets at which a failover truncates
-        // the log. If the source log has been compacted, the high watermarks that were read so far are unsafe, so
-        // invalidate them. For example, compaction removes a key's record below such an offset because the key has a
-        // newer record above it. A truncation at that offset would remove the newer record too, and the key would be
-        // lost.
+        // If compaction has removed records from the source log, invalidate the source's high watermarks that the
+        // mirror has read so far. A failover would truncate the local log at one of these high watermarks, and could
+        // lose a key. For example:
+        //
+        // 1. A key has a record at offset 5, and the mirror reads the high watermark 10.
+        // 2. The key gets a new record at offset 12, and compaction removes offset 5 before the mirror has copied it.
+        // 3. A failover truncates the log at offset 10. No record of the key remains.
         if read.hasGaps || isCompacted { generationNumber += 1 }
         if read.hasGaps { noteGap(in: response, rules: rules, now: now) }
         check?.skip(to: response.logStartOffset)
@@ -366,8 +372,8 @@ package struct PartitionCopy {
     ///   marker. Without a marker, the transaction would block `read_committed` consumers forever.
     /// - If the source's log is empty, an empty batch that advances the local log to the source's end offset.
     ///
-    /// The placeholders do not stay in the log for long. The mirror's next update of its failover offsets also advances
-    /// the local log start offset past the placeholders.
+    /// The placeholders do not stay in the log for long, because the mirror regularly advances the local log start
+    /// offset to match the source.
     private mutating func gapFillingBatches(
         from old: LogProgress, to start: Offset, before batches: SharedBytes, now: Timestamp
     ) -> [SharedBytes] {
@@ -380,9 +386,11 @@ package struct PartitionCopy {
                 offset: old.position + Int64(index), leaderEpoch: epoch)
         }
         let end = old.position + Int64(filler.count)
-        // Check that there are enough free offsets for the abort markers in `filler`, which take one offset each. The
-        // markers must end before the source's log start offset (`start`). They must also end before the first fetched
-        // batch, which begins below `start` if `start` lies inside that batch.
+        // Check that the new abort markers fit between the end of the local log and the source's remaining records.
+        // Each marker takes one offset, and the last marker ends at `end`.
+        //
+        // The source's remaining records normally begin at its log start offset (`start`). If `start` lies in the
+        // middle of the first fetched batch, the markers must fit before that batch's base offset.
         let limit =
             batches.isEmpty
             ? start : Offset(Int64(bitPattern: batches.integer(at: 0, as: UInt64.self)))

@@ -10,11 +10,11 @@ package struct CopyProgress {
     /// coordinator postpones that choice for a lagging partition, so that the other partitions do not have to wait.
     package static let lagMax = Duration.seconds(2)
 
-    /// A counter that changes whenever the source cluster's high watermarks that the mirror has already read become
-    /// unusable for this partition (see `PartitionCopy.generation`).
+    /// A counter that tells the mirror when to discard the high watermarks that it has read from the source partition
+    /// (see `PartitionCopy.generation`).
     ///
-    /// The mirror needs these high watermarks to compute the failover offset, at which a failover would end the log.
-    /// The value is nil while no failover offset can be computed.
+    /// The mirror uses these high watermarks to compute the offset at which a failover would end the log. If the
+    /// counter changes, the mirror must read them again. The value is nil while the mirror cannot compute that offset.
     let generation: Int64?
     let position: Offset
     /// The offset below which the destination has committed the copied batches.

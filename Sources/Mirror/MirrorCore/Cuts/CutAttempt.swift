@@ -23,8 +23,8 @@ package struct CutAttempt {
 
     struct HighWatermarkReading {
         /// The producers for which the source cluster's transaction coordinators had no markers left to write (see
-        /// `ConsistentCut`). The mirror must query the coordinators after it has completed the previous
-        /// `HighWatermarkReading`, and before it requests the `highWatermarks` of this reading.
+        /// `ConsistentCut`). The mirror reads the high watermarks repeatedly. It must collect this set between two
+        /// reads: after the previous read has completed, and before it requests `highWatermarks`.
         let producersWithoutPendingMarkers: Set<ProducerID>
         let highWatermarks: [TopicPartition: Offset]
     }
@@ -37,26 +37,27 @@ package struct CutAttempt {
     let sourcePartitions: Set<TopicPartition>
     let groupOffsets: GroupOffsets
     let logStarts: [TopicPartition: Offset]
-    /// The partitions for which this attempt can still find the offset at which a failover would end the log. Each
-    /// entry describes the mirror's copy of the partition at the start of the attempt:
+    /// The partitions for which this attempt can still compute a failover offset (the offset at which a failover would
+    /// end the log). Each entry holds two values from the start of the attempt:
     ///
-    /// - `generation` is the value of `PartitionCopy.generation`. If that value changes later, the high watermarks that
-    ///   this attempt has read for the partition become unusable.
+    /// - `generation` is the counter `PartitionCopy.generation`. The mirror increments that counter to invalidate the
+    ///   high watermarks that it has read so far, for example after the source log was compacted.
     /// - `position` is the offset up to which the mirror had copied the partition.
     private var copies: [TopicPartition: (generation: Int64, position: Offset)] = [:]
     private(set) var readings: [HighWatermarkReading] = []
     /// The sequence number of this `CutAttempt`. `CutHistory` numbers the attempts in ascending order.
     var number = 0
-    /// True if the mirror has pipelined its requests for the source cluster's high watermarks. The source cluster can
-    /// execute pipelined requests out of order, so the mirror infers the order from the send and receive times. That
-    /// inference assumes that no round trip is much faster than the recently measured round trips (see
-    /// `PipelinedReadings`).
-    package var assumesLinkDelay = false
-    /// The source cluster's high watermarks from just before the mirror last confirmed its cached metadata. To confirm
-    /// the metadata, the mirror checks that all source brokers still report the same partitions and leaders.
+    /// True if this attempt's result depends on an assumption about the network delay to the source cluster.
     ///
-    /// The value is nil if this attempt needs a confirmation of its own, which follows the attempt's reads of the high
-    /// watermarks.
+    /// The mirror must know in which order the source brokers executed its requests for the high watermarks. If the
+    /// requests overlap in time, the mirror infers that order from their send and receive times. To do so, it assumes
+    /// that no round trip is much faster than the recently measured round trips (see `PipelinedReadings`).
+    package var assumesLinkDelay = false
+    /// The source cluster's high watermarks just before the mirror last verified its cached metadata. In that
+    /// verification, all source brokers reported the same partitions and leaders.
+    ///
+    /// The value is nil if this attempt cannot rely on an earlier verification. The mirror must then verify the
+    /// metadata again, after this attempt has read the high watermarks.
     package var confirmedHighWatermarks: [TopicPartition: Offset]?
 
     package init(
@@ -97,14 +98,14 @@ package struct CutAttempt {
                 highWatermarks: highWatermarks))
     }
 
-    /// Returns true if the mirror must confirm its list of the source cluster's partitions and leaders after it has
-    /// read the high watermarks. To confirm the list, the mirror requests the metadata from all source brokers.
+    /// Returns true if the mirror must check that its cached list of the source cluster's partitions and leaders is
+    /// still correct. The mirror does this after it has read the high watermarks, by requesting the metadata from all
+    /// source brokers. With an outdated list, the mirror could miss a transaction's writes to a new partition.
     ///
-    /// An outdated list could hide a part of a transaction. For example, the transaction may have written to a new
-    /// partition that is missing from the list.
-    ///
-    /// The result is always true if the mirror lags behind the source in some partition, because the records that are
-    /// not copied yet might belong to a transaction.
+    /// The check is needed in these cases:
+    /// - There is no earlier check that this attempt can rely on.
+    /// - A transaction may have been open since the last check.
+    /// - The mirror lags behind in some partition. The uncopied records might belong to a transaction.
     package func needsConfirmation(progress: [TopicPartition: CopyProgress]) -> Bool {
         confirmedHighWatermarks == nil
             || progress.contains {
@@ -113,11 +114,12 @@ package struct CutAttempt {
             }
     }
 
-    /// Returns true if a transaction may have been open in `partition` at any time since the source brokers last
-    /// confirmed the mirror's cached metadata (the partitions and their leaders).
+    /// Returns true if `partition` may have had an open transaction since the mirror last verified its cached metadata
+    /// with the source brokers.
     ///
-    /// Since that confirmation, the source cluster may have added a partition or elected a new leader. The mirror reads
-    /// high watermarks only from the leaders that it knows, so it could miss some of the transaction's writes.
+    /// The cached metadata may be outdated: the source cluster may have added a partition or elected a new leader. If
+    /// the transaction also wrote to such a partition, the high watermarks that the mirror has read could miss these
+    /// writes.
     private func hasUnconfirmedTransactions(in partition: TopicPartition, _ copy: CopyProgress)
         -> Bool
     {
@@ -154,16 +156,16 @@ package struct CutAttempt {
         /// This `CutAttempt` uses the latest high watermark that it has read.
         case reached
         case behind
-        /// This `CutAttempt` cannot provide the offset at which a failover would end the partition's log. The possible
-        /// reasons are:
+        /// This `CutAttempt` cannot provide the offset at which a failover would truncate the partition's log. The
+        /// possible reasons are:
         ///
         /// - The mirror could not read the source partition.
         /// - When the attempt began, the mirror had not yet compared the local log with the source cluster's log.
         /// - Since the attempt began, the mirror has found a gap in the source partition's offsets.
-        /// - Since the attempt began, another leader in this cluster has taken over the copying.
-        /// - A transaction may have been open in the partition since the mirror last checked the source cluster's
-        ///   metadata. If that metadata is outdated, the attempt could miss the transaction's writes to other
-        ///   partitions (see `hasUnconfirmedTransactions`).
+        /// - Since the attempt began, the local partition has got a new leader, which has taken over the copying.
+        /// - The partition may have had an open transaction since the mirror last verified its cached source metadata.
+        ///   That transaction could also have written to a partition or leader that the mirror does not know yet (see
+        ///   `hasUnconfirmedTransactions`).
         case invalid
     }
 
@@ -175,12 +177,12 @@ package struct CutAttempt {
         return copy.committedEnd >= end ? .reached : .behind
     }
 
-    /// Returns true if this attempt to compute failover offsets is still waiting for the mirror to copy `partition`.
-    /// The attempt has read the partition's high watermark in the source cluster, and the copy must reach that offset.
+    /// Returns true if the mirror has not yet copied `partition` up to the source high watermark that this `CutAttempt`
+    /// has read.
     ///
-    /// `copy.generation` is a version number that changes when the high watermarks read so far become invalid. After
-    /// such a change, waiting is useless and the result is false. The number is temporarily nil after a reconnection,
-    /// which does not count as a change.
+    /// Returns false if that high watermark has become invalid, because there is then no reason to wait for the
+    /// copying. A change of `copy.generation` signals an invalid high watermark. A nil `copy.generation` does not count
+    /// as a change, because it is temporarily nil after each reconnection.
     func isPending(for partition: TopicPartition, _ copy: CopyProgress) -> Bool {
         guard let initial = copies[partition]?.generation, copy.generation ?? initial == initial
         else { return false }

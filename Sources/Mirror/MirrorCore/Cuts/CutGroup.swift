@@ -72,11 +72,11 @@ struct CutGroup {
 }
 
 extension MirroredTopicState {
-    /// True while the mirror is copying the topic's existing records for the first time. During that copy, the mirror
-    /// has no offsets at which a failover could end the topic's logs.
+    /// True while the mirror is copying the topic's existing records for the first time. Until that copy is complete,
+    /// the mirror has no consistent state of the topic that a failover could use.
     ///
-    /// A newly created source topic does not count as being in its first copy. The topic did not exist when the mirror
-    /// last computed such offsets, so a failover can simply treat the topic as empty.
+    /// The value is false for a topic that was created in the source cluster after the mirror's latest consistent
+    /// state. A failover can use that state, and treat the new topic as empty.
     var isInFirstCopy: Bool { !hasCut && !isInCut }
 }
 

@@ -17,9 +17,11 @@ package struct CutHistory {
     /// Records when a partition's failover offset was last computed. The failover offset is the offset at which a
     /// failover would end the partition's log.
     struct Completion {
-        /// The sequence number of the last `CutAttempt` (a reading of the source's high watermarks) that was used to
-        /// compute the partition's failover offset. The mirror computes the next failover offset only from later
-        /// attempts. An earlier attempt could move the offset back and drop a transaction that a failover now keeps.
+        /// The sequence number of the `CutAttempt` from which the mirror last computed the offset at which a failover
+        /// would truncate this partition. A `CutAttempt` is one reading of the source cluster's high watermarks.
+        ///
+        /// The next computation uses only attempts with a higher number. An older attempt could lower the offset, and a
+        /// failover would then lose a transaction that it currently keeps.
         let number: Int
         /// The time up to which a failover would preserve the source partition's data, or nil if that time is unknown.
         /// A failover may lose records that were written to the source cluster after this time.
@@ -45,9 +47,8 @@ package struct CutHistory {
     /// `attemptsMax` limits the number of snapshots. `entriesMax` limits the total number of partitions and group
     /// offsets in all snapshots.
     ///
-    /// If a limit is exceeded, the history drops snapshots where they are closest together in time. The newest
-    /// `startsMax` snapshots are always kept. With fewer snapshots, the offset at which a failover would truncate a
-    /// lagging partition advances in larger steps.
+    /// While a limit is exceeded, the history removes the snapshot whose two neighbors are closest in time. It never
+    /// removes the newest few snapshots (`startsMax`).
     package static let attemptsMax = 300
     private static let entriesMax = 250_000
 
@@ -72,10 +73,11 @@ package struct CutHistory {
             + "brokers differ by at most 10 ms."
     }
 
-    /// Adds `attempt` to the history, and drops the old attempts that no partition needs any more.
+    /// Adds a snapshot of the source cluster's high watermarks to the history, and drops the old snapshots that are no
+    /// longer needed. The mirror uses these snapshots to compute the offsets at which a failover would truncate the
+    /// logs.
     ///
-    /// - Parameter attempt: High watermarks of the source cluster, from which the mirror computes the offsets at which
-    ///   a failover would end the logs. All requests for these high watermarks must have completed.
+    /// - Parameter attempt: The new snapshot. All requests for its high watermarks must have completed.
     /// - Parameter topics: The topics that are being copied.
     package mutating func append(
         _ attempt: CutAttempt, topics: [MirroredTopic], progress: [TopicPartition: CopyProgress]
@@ -94,9 +96,9 @@ package struct CutHistory {
         attempts.removeFirst(max(0, (firstPending ?? attempts.count - 1) - Self.startsMax))
         let fitting = Self.entriesMax / max(attempt.entryCount, 1)
         while attempts.count > max(min(fitting, Self.attemptsMax), Self.startsMax + 2) {
-            // The history has too many entries. Thin it out by removing the entry whose two neighbors are closest to
-            // each other in time. Always keep the newest `startsMax` entries, because the mirror can need several
-            // consecutive entries to compute the offsets at which a failover would end the logs.
+            // The history holds too many snapshots of the source's high watermarks. Remove the snapshot whose removal
+            // leaves the smallest gap in time. Never remove the newest `startsMax` snapshots, because computing the
+            // failover offsets can require several consecutive snapshots.
             let spans = (1..<attempts.count - Self.startsMax).map {
                 (index: $0, span: attempts[$0 + 1].time - attempts[$0 - 1].time)
             }
@@ -106,9 +108,8 @@ package struct CutHistory {
 
     /// Stores the transactional producers that DescribeProducers has returned for the source cluster's partitions.
     ///
-    /// The result is stored with the number of the newest `CutAttempt`, which is the newest snapshot of the source
-    /// cluster's high watermarks. The caller must add that snapshot first, and send the DescribeProducers requests
-    /// afterwards.
+    /// The history treats the result as more recent than its latest snapshot of the source's high watermarks. The
+    /// caller must therefore add that snapshot with `append` before it sends the DescribeProducers requests.
     ///
     /// - Parameter requested: The partitions in the requests. If a requested partition is missing from `producers`, the
     ///   request for that partition has failed.
@@ -152,20 +153,22 @@ package struct CutHistory {
     /// Records that the request to store `cut` has failed. `cut` holds the offsets at which a failover would end the
     /// logs.
     ///
-    /// The controller may have stored these offsets despite the failure. So the mirror must not fall back to an older
-    /// `CutAttempt` when it chooses the next failover offsets.
+    /// The controller may have stored `cut` despite the failure, and the next offsets must not be older than the stored
+    /// offsets. This method ensures that the mirror computes the next offsets from a newer snapshot of the source
+    /// cluster's high watermarks (`CutAttempt`).
     package mutating func recordUnconfirmed(_ cut: MirrorCut) {
         for (key, completion) in cut.attempts {
             completions[key] = Completion(number: completion.number, time: completions[key]?.time)
         }
     }
 
-    /// Returns the lowest offset in `partition` that the history still needs, or nil if it needs none. `partition` is a
-    /// partition of the source cluster's `__consumer_offsets`.
+    /// Returns the offset at which the oldest stored snapshot of a partition's consumer group offsets was taken.
+    /// Returns nil if no snapshot of the partition is stored.
     ///
-    /// Each stored `CutAttempt` can hold a snapshot of the group offsets, taken at some offset of `partition`. The
-    /// result is the offset of the oldest snapshot. The mirror can discard its in-memory state of the transactions that
-    /// ended below the result.
+    /// The mirror no longer needs the transactions that ended below the returned offset, and can remove them from
+    /// memory.
+    ///
+    /// - Parameter partition: A partition of the source cluster's `__consumer_offsets`.
     package func firstNeededOffset(of partition: TopicPartition) -> Offset? {
         attempts.lazy.compactMap { $0.snapshots[partition]?.position }.min()
     }

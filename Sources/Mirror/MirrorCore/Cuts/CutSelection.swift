@@ -27,23 +27,25 @@ package struct CutSelection {
         /// The mirror does not know which transactional producers have written to this partition. A transaction in the
         /// other partitions may therefore include this partition too.
         case unknownProducers(TopicPartition)
-        /// The mirror is not copying this topic, for example because the topic has failed. The mirror waits for the
-        /// topic before it advances the failover offsets of related topics. A topic that the operator has paused never
-        /// causes this wait.
+        /// The mirror is not copying this topic, for example because the topic has failed. This blocks all topics that
+        /// can share a transaction with this topic: the mirror cannot advance the offsets at which a failover would end
+        /// their logs. A topic that the operator has paused blocks no other topics.
         case notCopied(MirroredTopic)
     }
 
-    /// How long an unreadable source partition blocks all topics that have transactions. While a topic is blocked, the
-    /// mirror does not advance the offsets at which a failover would end the topic's logs. The block is needed because
-    /// any transaction might have written to the unreadable partition.
+    /// How long an unreadable source partition holds back the failover offsets of all topics that have transactions.
+    /// The failover offsets are the offsets at which a failover would truncate the logs. The mirror cannot advance them
+    /// safely, because any transaction might also have written to the unreadable partition.
     ///
-    /// After this period, the mirror assumes that only the partition's already known producers write to the partition.
-    /// Only the topics to which these producers write stay blocked.
+    /// After this period, the mirror assumes that it already knows all producers of the unreadable partition. It then
+    /// holds back only the topics to which these producers write.
     package static let unreadableGracePeriod = Duration.seconds(5)
 
-    /// The reasons why the mirror could not advance the offsets at which a failover would end some logs. The mirror
-    /// computes these offsets together for partitions that a transaction can span (a `CutGroup`). The list has one
-    /// reason for each `CutGroup` that could not advance.
+    /// The reasons why some partitions did not get new failover offsets. A failover offset is the offset at which a
+    /// failover would truncate a partition's log.
+    ///
+    /// The mirror computes these offsets for one group of partitions at a time (`CutGroup`). The list has one reason
+    /// for each group whose computation failed.
     package private(set) var obstacles: [Obstacle] = []
     /// True if a partition has not been copied up to the newest high watermark of the source yet, but has little lag
     /// and is likely to get there soon.
@@ -136,9 +138,9 @@ package struct CutSelection {
             for id in ids { connected[id, default: []].insert(partition.topic) }
         }
         for copy in progress.values { connected.merge(copy.inputTopics) { $0.union($1) } }
-        // A transaction can also commit consumer group offsets, but the group coordinators do not report which producer
-        // has committed an offset. Any producer may have done so. Add all topics with committed group offsets to each
-        // producer's set of topics.
+        // A transaction also involves the topics for which it commits consumer group offsets. If the mirror has fetched
+        // the group offsets from the group coordinators, it cannot tell which producer has committed them. To be safe,
+        // assume that every producer uses every topic that has committed group offsets.
         if case .fetched(let offsets) = newest.groupOffsets {
             let inputs = Set(offsets.keys.map(\.partition.topic))
             connected = connected.mapValues { $0.union(inputs) }
@@ -202,8 +204,9 @@ package struct CutSelection {
         return complete(established, of: group)
     }
 
-    /// Computes the newest offsets at which a failover could end the logs of the `included` topics without splitting a
-    /// transaction. The input is the source cluster's recent high watermarks (`history.attempts`).
+    /// Adds new failover offsets for the `included` topics to this selection. These are the newest offsets at which a
+    /// failover could end the logs without splitting a transaction. The method computes them from the source cluster's
+    /// recent high watermarks (`history.attempts`).
     ///
     /// - Parameter group: The partitions that a transaction can span. All `included` topics belong to this group.
     /// - Returns: Nil on success, or the reason why no new offsets could be computed.
@@ -212,10 +215,12 @@ package struct CutSelection {
         let last = members.compactMap { history.completions[$0.key]?.number }.max() ?? 0
         let offsetsPartitions = group.producers.isEmpty ? [] : offsetsPartitions(of: group)
         var obstacle: Obstacle?
-        // Each entry of `history.attempts` holds the source cluster's high watermarks at one point in time. An entry is
-        // usable only if the mirror has copied the partitions up to these high watermarks. `window` tracks a run of
-        // consecutive usable entries that cover the same partitions. The loop passes the whole run to `addCut`, which
-        // computes the offsets at which a failover would end the logs.
+        // Go through the attempts from newest to oldest, until `addCut` can compute the failover offsets from an
+        // attempt. An attempt holds high watermarks of the source cluster. It is usable only if the mirror has copied
+        // the partitions up to these high watermarks.
+        //
+        // `addCut` also needs later high watermarks, to decide which transactions to keep. `window` therefore holds the
+        // current attempt and the usable attempts that directly follow it and have the same partitions.
         var window: (indexes: Range<Int>, partitions: [TopicPartition])?
         var startCount = 0
         for (index, attempt) in history.attempts.enumerated().reversed() {
@@ -237,9 +242,9 @@ package struct CutSelection {
             (window, startCount) = ((indexes, partitions), startCount + 1)
             if let undecided = addCut(of: partitions, attempts: indexes, producers: group.producers)
             {
-                // No failover offsets can be computed from this entry, so continue with the next older entry. In case
-                // all entries fail, keep the error of the first `addCut` call as the error to report. That error takes
-                // priority over the reasons for skipping unusable entries.
+                // These high watermarks yield no failover offsets, so try the next older high watermarks. If the whole
+                // loop fails, the method reports one reason. Prefer the reason from the first failed `addCut` call,
+                // even if an earlier iteration has already set `obstacle`.
                 if startCount == 1 { obstacle = undecided }
                 continue
             }
@@ -292,9 +297,9 @@ package struct CutSelection {
             case .invalid: return .invalid(partition)
             }
         }
-        // For each log, the metadata stores the offset at which a failover would truncate it (`storedEnd`). The
-        // destination's leaders no longer track the transactions below that offset. So reject `attempt` if the first
-        // high watermark that it read for any log is below the log's `storedEnd`.
+        // Reject `attempt` if it started from a high watermark below a partition's `storedEnd`, the offset at which a
+        // failover would currently truncate the log. Computing new failover offsets from that high watermark would
+        // require the transactions below `storedEnd`, and the local leaders no longer track these transactions.
         return members.first { attempt.readings[0].highWatermarks[$0.name] ?? .none < $0.storedEnd }
             .map { .belowStoredCut($0.name) }
     }
@@ -321,8 +326,9 @@ package struct CutSelection {
                 return .invalid(partition)
             }
         }
-        // Keep only the transactions that overlap the period in which the mirror read the high watermarks. Earlier and
-        // later transactions do not affect the offsets at which a failover would truncate the logs.
+        // Collect each partition's transactions, in order to find offsets at which a failover can truncate the logs
+        // without splitting a transaction. The search covers only the offsets from `start` to `end`. Omit the
+        // transactions that lie completely before or after that range, because the truncation cannot split them.
         let logs = partitions.map { partition in
             let start =
                 attempt.snapshots[partition]?.position

@@ -26,9 +26,9 @@ package struct MirrorCut {
     package var lacksGroups = false
     /// The topics to which a transactional producer has written.
     package var transactionalTopics: Set<Identifier> = []
-    /// The topics whose failover offsets did not advance together with the failover offsets of related topics. Failover
-    /// offsets are the offsets at which a failover would end the logs. Topics are related if the same transactional
-    /// producer uses them.
+    /// The topics that the mirror skipped when it computed new failover offsets (the offsets at which a failover would
+    /// end the logs). A skipped topic is listed only if a related topic did get new offsets. Topics are related if the
+    /// same transactional producer uses them.
     ///
     /// For example, the mirror can skip a topic that it is still copying for the first time, so that the related topics
     /// do not have to wait.
@@ -40,15 +40,15 @@ package struct MirrorCut {
     /// The partitions that have an open transaction at their failover offset, which is the offset at which a failover
     /// would end the log.
     var partitionsWithOpenTransactions: Set<TopicPartition> = []
-    /// For each partition, the end offset of the last data batch that the mirror has copied. This offset can be higher
-    /// than the offset at which a failover would end the log.
+    /// For each partition, the end offset of the last data batch that the mirror has copied. A failover may truncate
+    /// the log at a lower offset.
     ///
-    /// A partition has an entry only if its failover offset is up to date, that is, computed from the latest high
-    /// watermarks that the mirror has read from the source cluster.
+    /// A partition has an entry only if the mirror has computed that truncation offset from its latest reading of the
+    /// source cluster's high watermarks.
     package var dataEnds: [TopicPartition: Offset] = [:]
-    /// For each partition, identifies the `CutAttempt` from which the partition's failover offset was computed. A
-    /// `CutAttempt` is a snapshot of the source cluster's high watermarks. Each value holds the sequence number and the
-    /// time of that snapshot.
+    /// The mirror computes the offset at which a failover would end a partition's log from a snapshot of the source
+    /// cluster's high watermarks (`CutAttempt`). For each partition, this dictionary has the sequence number and the
+    /// time of the snapshot that was used.
     var attempts: [PartitionKey: CutHistory.Completion] = [:]
 
     package init() {}

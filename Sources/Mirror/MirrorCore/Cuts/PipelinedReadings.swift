@@ -1,17 +1,16 @@
 package import Model
 
-/// Collects the responses to pipelined queries, and determines the order in which the mirror's source cluster has
-/// executed the queries (decision 0503). Each query, or *reading*, asks either for all high watermarks or for the
-/// producers that have no pending transaction markers.
+/// Sorts a mirror's pipelined queries into the order in which the source cluster executed them (decision 0503). A query
+/// asks either for all high watermarks, or for the producers that have no pending transaction markers. Its response is
+/// called a *reading*.
 ///
-/// The mirror compares successive readings to find offsets at which a failover would split no transaction. With Kafka's
-/// transaction protocol version 1, that comparison fails if a producer commits between every two readings of the high
-/// watermarks. To keep the readings close together, the mirror sends a query every `spacing`, without waiting for the
-/// previous response.
+/// The mirror uses the readings to find offsets at which a failover would split no transaction. With version 1 of
+/// Kafka's transaction protocol, this works only if the mirror reads the high watermarks more often than a producer
+/// commits. To read that often, the mirror sends queries at intervals of `spacing`, without waiting for the responses.
 ///
-/// The source cluster can execute such overlapping queries out of order. This type infers the order from the send and
-/// receive times, and drops each reading whose place in the order is uncertain. It assumes that every round trip takes
-/// at least the shortest recently measured round-trip time minus `margin`.
+/// The source cluster can execute overlapping queries out of order. This type infers the order from the send and
+/// receive times, and drops each reading whose place in the order is uncertain. The inference assumes that no round
+/// trip is more than `margin` faster than the fastest recent round trip.
 package struct PipelinedReadings {
     package enum Reading {
         case highWatermarks([TopicPartition: Offset])
@@ -60,22 +59,24 @@ package struct PipelinedReadings {
         steps.append(Step(reading: reading, sent: sent, received: received))
     }
 
-    /// Returns true if `orderedReadings` may have to infer the order in which the source cluster executed the requests.
+    /// Returns true if the mirror may have to rely on an assumed network delay to tell in which order the source
+    /// cluster executed the high watermark requests.
     ///
-    /// The order is certain if each request was sent after the previous response had arrived. Otherwise
-    /// `orderedReadings` infers the order by assuming that no round trip is much faster than `shortestRoundTrip`.
+    /// If each request was sent after the previous response had arrived, the order is certain. If requests have
+    /// overlapped, the method `orderedReadings` infers their order from the send and receive times. It assumes that no
+    /// round trip is much faster than `shortestRoundTrip`.
     package func assumesLinkDelay(shortestRoundTrip: Duration) -> Bool {
         let sorted = steps.sorted { $0.sent < $1.sent }
         return shortestRoundTrip > Self.margin
             && zip(sorted, sorted.dropFirst()).contains { $0.received > $1.sent }
     }
 
-    /// Returns the source cluster's responses to the high watermark requests, in the order in which the source cluster
-    /// executed the requests. A response is omitted if its place in that order is uncertain.
+    /// Returns the responses to the high watermark requests, in the order in which the source cluster executed the
+    /// requests. A response is omitted if its place in that order is uncertain.
     ///
-    /// The mirror also queries the transaction coordinators between two high watermark requests. Each element includes
-    /// the result of the queries since the preceding element: the producers for which no commit or abort marker was
-    /// being written.
+    /// Between two high watermark requests, the mirror asks the transaction coordinators which producers have no
+    /// pending commit or abort marker. The result pairs these producers with the response to the second of the two
+    /// requests.
     package func orderedReadings(shortestRoundTrip: Duration)
         -> [(
             highWatermarks: [TopicPartition: Offset],

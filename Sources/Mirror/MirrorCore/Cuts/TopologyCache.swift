@@ -45,13 +45,13 @@ package struct TopologyCache {
     /// return the same metadata. The value is nil if the cached metadata has not been verified in this way.
     package var confirmedHighWatermarks: [TopicPartition: Offset]? { confirmation?.highWatermarks }
 
-    /// Returns true if the source's consumer group offsets in `attempt` are unchanged since all source brokers last
-    /// confirmed the cached metadata. Also returns true if `attempt` has no offsets from OffsetFetch. If the result is
-    /// false, the mirror must request the metadata from all source brokers again.
+    /// Returns true if the cached metadata of the source cluster is recent enough for the consumer group offsets in
+    /// `attempt`. That is the case if these offsets have not changed since the mirror last requested the metadata from
+    /// all source brokers. The result is also true if `attempt` has no offsets from OffsetFetch.
     ///
-    /// Changed offsets require new metadata because a transaction may have committed them. The same transaction may
-    /// have written to a new partition, which the cached metadata lacks. An OffsetFetch response does not show whether
-    /// a transaction was involved.
+    /// A changed group offset may be part of a transaction, and OffsetFetch does not show whether it is. Such a
+    /// transaction may also have written to a new partition that is missing from the cache. After a false result, the
+    /// mirror must therefore request the metadata from all source brokers again.
     package func covers(_ attempt: CutAttempt) -> Bool {
         attempt.fetchedOffsets == nil || attempt.fetchedOffsets == confirmation?.fetchedOffsets
     }
@@ -79,9 +79,8 @@ package struct TopologyCache {
     /// Caches the source cluster's partitions and leaders (`topology`). Call this method after every source broker has
     /// returned the same `topology`.
     ///
-    /// - Parameter attempt: The mirror's latest attempt to compute the offsets at which a failover would end the logs.
-    ///   The order matters: first the attempt must finish reading the source's high watermarks, and only then may the
-    ///   brokers return `topology`.
+    /// - Parameter attempt: The mirror's latest snapshot of the source cluster's high watermarks. The snapshot must
+    ///   have been complete before the brokers returned `topology`.
     package mutating func recordConfirmation(
         of topology: ClusterTopology, after attempt: CutAttempt, now: Instant
     ) {

@@ -67,8 +67,8 @@ package struct FailoverPlan {
             let state = topic.state
             // Choose the offsets at which the failover truncates the topic's logs. Skip the topic in two cases:
             // - The topic has already failed over.
-            // - A failback (mirroring back to the original cluster) has begun, but has not yet removed the topic's
-            //   local records that the other cluster lacks.
+            // - The topic is at the start of a failback (mirroring back to the original cluster). Its logs still have
+            //   to be truncated to match the other cluster's logs.
             if !state.phase.isDetached, state.phase != .logTruncation,
                 !state.partitions.contains(where: \.keepsOwnRecords)
             {
@@ -121,16 +121,17 @@ package struct FailoverPlan {
         }
         for report in reports {
             var cut = topic.state.partitions[Int(report.index)]
-            // By default, keep the records up to the high watermark, because every possible new leader has these
-            // records. With `--keep-copied`, keep the records up to the log end offset. The failover needs to know
-            // which transactions are open where the log ends, and the partition leader reports them
-            // (`report.producers`) as of its log end offset.
+            // Choose where the log ends after the failover. The default is the high watermark, because every possible
+            // new leader has the records below it. With `--keep-copied`, use the log end offset instead. That option
+            // can keep transactional records, so the failover must know which transactions are open at `end`. The
+            // leader's list of open transactions (`report.producers`) is valid only for the log end offset.
             let end = choice == .keepCopied ? report.logEndOffset : report.highWatermark
             guard end > cut.endOffset else { continue }
-            // The failover will keep the records up to `end`, which is beyond the planned end of the log
-            // (`cut.endOffset`). The plan also lists producers whose open transactions the failover must commit
-            // (`committedProducerIDs`). Remove a producer from that list if its transaction ends within the additional
-            // records. Otherwise, the failover could commit the producer's next transaction, which must be aborted.
+            // Extend the part of the log that the failover keeps from `cut.endOffset` to `end`.
+            //
+            // `committedProducerIDs` lists the producers whose transactions are open at `cut.endOffset` and must be
+            // committed by the failover. If such a transaction ends before `end`, remove its producer from the list.
+            // Otherwise, the failover could commit that producer's next transaction, which must be aborted.
             let stillOpen = report.producers.filter {
                 (0..<cut.endOffset).contains($0.openTransactionOffset)
             }

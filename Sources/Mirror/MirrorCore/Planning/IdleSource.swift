@@ -41,14 +41,14 @@ package struct IdleSource {
     /// True if the mirror was copying at least one partition when this state was saved.
     package var hasPartitions: Bool { !partitions.isEmpty }
 
-    /// Returns a metadata update that says that the stored failover offsets were still current at a later time. The
-    /// offsets themselves stay the same.
+    /// Returns a metadata update that gives the stored failover offsets a newer timestamp, without changing the
+    /// offsets. Failover offsets are the offsets at which a failover would truncate the mirrored logs.
     ///
-    /// Every partition leader in the destination cluster must have reported that its source partition is unchanged.
-    /// Otherwise this method returns nil.
+    /// Returns nil if the source cluster may have changed since these offsets were computed.
     ///
-    /// - Parameter queryTime: The time at which the mirror requested these reports (`progress`). The leaders measured
-    ///   their lags after this time.
+    /// - Parameter progress: The reports of the destination cluster's partition leaders. Each report tells whether a
+    ///   source partition has changed.
+    /// - Parameter queryTime: The time at which the mirror requested the reports.
     package func renewedCut(
         of topics: [MirroredTopic], _ progress: MirrorProgress, queryTime: Timestamp
     ) -> MirrorCut? {

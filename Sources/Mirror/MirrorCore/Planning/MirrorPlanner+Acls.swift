@@ -49,8 +49,9 @@ extension MirrorPlanner {
     /// Returns the metadata change that updates this cluster's copy of the source cluster's ACLs. Returns nil if the
     /// copy is up to date.
     ///
-    /// Martlet cannot represent every source ACL: for example, an ACL can have an unknown operation code. If such an
-    /// ACL might deny access, the returned change includes it, and the controller will reject the change.
+    /// A source ACL can have a code that Martlet does not know, such as a new operation. If such an ACL might deny
+    /// access, copying only the other ACLs could grant too much access. This method keeps the ACL in the change, which
+    /// makes the controller reject the whole change.
     ///
     /// - Parameter configs: The configs of the source cluster's topics. If the topics have earlier failed over from
     ///   this cluster to the source cluster, the configs record which ACLs existed at that failover.
@@ -209,11 +210,11 @@ private struct AclScope: OptionSet {
     static let unmirrored = AclScope(rawValue: 4)
 }
 
-/// A lookup table that finds the kinds of topics that an ACL belongs to. The kinds are mirrored topics, topics that
-/// have failed over, and topics outside the mirror.
+/// A lookup table that tells whether an ACL concerns mirrored topics, topics that have failed over, or topics outside
+/// the mirror.
 ///
-/// A topic ACL belongs to the topics that its pattern matches. For any other ACL, such as a group ACL, the table looks
-/// up the topic ACLs that the same principal has in this cluster, and uses their topics.
+/// A topic ACL concerns the topics that match its resource pattern. Other ACLs, such as group ACLs, name no topic. Such
+/// an ACL concerns the topics for which its principal has topic ACLs in this cluster.
 private struct AclScopes {
     static let anyPrincipal: Identifier = "User:*"
 

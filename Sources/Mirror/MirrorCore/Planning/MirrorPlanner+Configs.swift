@@ -40,14 +40,15 @@ extension MirrorPlanner {
         return inherited.setting.kind.canonical(value) != inherited.value
     }
 
-    /// Returns the topics in `cut` whose `cleanup.policy` includes `compact`.
+    /// Returns the topics in `cut` whose `cleanup.policy` includes `compact`. The caller must check whether the source
+    /// cluster still compacts these topics, by reading their `compactionConfigs`. It must do so after it has read the
+    /// source's high watermarks for `cut`.
     ///
-    /// This cluster compacts a mirrored topic only below its failover offsets, the offsets at which a failover would
-    /// truncate the logs. `cut` advances these offsets, so more records can be compacted. The source topic may have
-    /// disabled compaction before these records were written. To notice such a change, the caller must read the
-    /// source's `compactionConfigs` of the returned topics after it has read the high watermarks for `cut`.
+    /// The check is needed because `cut` allows this cluster to compact newer records. If the source topic had disabled
+    /// compaction before these records were written, this cluster must not compact them.
     ///
-    /// - Parameter cut: The metadata change that advances the failover offsets.
+    /// - Parameter cut: The metadata change that advances the offsets at which a failover would truncate the logs. This
+    ///   cluster compacts a mirrored log only below that offset.
     package func compactedTopics(in cut: ClusterMirrorChange) -> [Identifier] {
         cut.topics.map(\.name).filter { name in
             let overrides = image.dictionary(of: ConfigResource(.topic, name))

@@ -124,11 +124,12 @@ extension MirrorPlanner {
             })
     }
 
-    /// Returns a message for the operator about a topic that takes part in transactions but is not being copied.
+    /// Returns a message that tells the operator why `topic` blocks the mirror's failover offsets. These are the
+    /// offsets at which a failover would truncate the logs.
     ///
-    /// A failover truncates each log to an offset that the mirror has chosen in advance. The mirror cannot advance
-    /// these offsets while `topic` is not being copied. Otherwise a failover could keep a transaction's records in the
-    /// other topics, and lose the same transaction's records in `topic`.
+    /// `topic` takes part in transactions, but is not being copied. If the mirror advanced the failover offsets of the
+    /// other topics, a failover could split a transaction: it would keep the transaction's records in the other topics,
+    /// and lose its records in `topic`.
     package static func explanation(ofNotCopied topic: MirroredTopic) -> String {
         let state = topic.state
         let cause =
@@ -140,20 +141,19 @@ extension MirrorPlanner {
         return "\(cause) To continue without that topic, \(remedy)."
     }
 
-    /// Returns the metadata change that advances this cluster's log start offsets toward the source cluster's log start
+    /// Returns a metadata change that advances this cluster's log start offsets toward the source cluster's log start
     /// offsets. Returns nil if no offset can advance.
     ///
-    /// The mirror uses this change to free space on a full disk. Normally it advances the log start offsets together
-    /// with the failover offsets (the offsets at which a failover would end the logs). On a full disk, however, the
-    /// failover offsets stop advancing.
+    /// The mirror uses this change to free space when a disk is full. Normally, the log start offsets advance whenever
+    /// the mirror stores new offsets for a failover. A full disk stops these regular updates.
     ///
-    /// The change keeps the records that a consumer group would read again after a failover. For example, the mirror
-    /// has stored offset 100 for a group, and the group has since reached offset 150 in the source cluster. A failover
-    /// would resume the group at offset 100, so the records from offset 100 on are kept.
+    /// The change keeps the records that a consumer group would need after a failover. For example, a group has reached
+    /// offset 150 in the source cluster, but the mirror has so far stored only offset 100. The group would resume at
+    /// offset 100, so the log start offset must not pass 100.
     ///
     /// - Parameters:
-    ///   - starts: The source's log start offsets.
-    ///   - offsets: The committed offsets of the source's groups, which must be read after `starts`.
+    ///   - starts: The source cluster's log start offsets.
+    ///   - offsets: The committed offsets of the source cluster's groups. The caller must read them after `starts`.
     package func advanceLogStarts(
         of topics: [MirroredTopic], to starts: [TopicPartition: Offset],
         offsets: [GroupPartition: GroupOffset], progress: MirrorProgress

@@ -111,8 +111,8 @@ extension MirrorPlanner {
                         + "source. To move the topic back, start a mirror of this cluster in the other "
                         + "cluster, and switch that mirror.")
             case .adoptIfEmpty:
-                // First check whether the source topic is itself mirrored from this topic through a third cluster. If
-                // it is, `checkIsEmpty` must not run, because its error would wrongly advise deleting this topic.
+                // Check first for a mirroring cycle, such as the clusters A to B to C to A. In a cycle, the local topic
+                // holds the original data, and `checkIsEmpty` would wrongly advise deleting that topic.
                 try checkCycle(candidate)
                 try checkIsEmpty(existing, progress)
                 state.beginAdoption()
@@ -170,9 +170,9 @@ extension MirrorPlanner {
     /// Returns the metadata change that starts to mirror a source topic whose name matches the mirror's patterns. The
     /// change creates the topic in this cluster, or uses an existing empty topic with the same name.
     ///
-    /// - Parameter isNew: True if the source topic is newer than the mirror's current failover offsets (the offsets at
-    ///   which a failover would truncate the logs). These offsets treat such a topic as empty. All future failover
-    ///   offsets must cover the topic, because a transaction may already have written to it.
+    /// - Parameter isNew: True if the source topic was created after the mirror last chose the offsets at which a
+    ///   failover would truncate the logs. The mirror must include such a topic whenever it chooses new offsets,
+    ///   because a transaction may already have written to the topic.
     package func discover(
         _ candidate: Candidate, isNew: Bool = true, progress: MirrorProgress,
         defaultReplicationFactor: Int, now: Timestamp

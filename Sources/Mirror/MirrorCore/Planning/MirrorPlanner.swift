@@ -63,9 +63,11 @@ package struct MirrorPlanner {
     func change(_ topic: MirroredTopic, to phase: MirrorPhase, failure: String = "") -> TopicChange
     {
         var state = topic.state
-        // The mirror has one shared timestamp (`cutTime`) that says up to which time its topic copies are complete. The
-        // timestamp keeps advancing, so a topic that is no longer copied must save the current value in its own state.
-        // A topic in the phase `logTruncation` saves nothing, because its copying has not begun yet.
+        // If the mirror stops copying the topic, store the time up to which the topic's copy is complete. Until now,
+        // the topic has used the mirror's shared `cutTime` for this purpose. That time will keep advancing with the
+        // other topics, so this topic needs its own value.
+        //
+        // Skip this step for the phase `logTruncation`, in which the copying has not begun yet.
         if !phase.isCopying, phase != .logTruncation {
             (state.cutTimeMs, state.isInCut) = (mirror.cutTime(of: state).rawValue, false)
         }
@@ -185,9 +187,10 @@ package struct MirrorPlanner {
         -> TopicChange
     {
         var (topic, failure) = (topic, topic.state.failure)
-        // Handle a cancelled failback. The operator had started to mirror the topic back to this cluster, but stopped
-        // before the other cluster's newer records were copied. Clear `failoverEpoch`, so that the other cluster does
-        // not mistake the cancellation for a failover to this cluster. The operator can then start the failback again.
+        // The operator can also use a failover to cancel a failback, which is the mirroring of a topic back to its
+        // original cluster. If a partition has not received any mirrored records yet (`keepsOwnRecords`), this failover
+        // is such a cancellation. Clear `failoverEpoch`, so that the other cluster does not conclude that the topic has
+        // moved to this cluster. The operator can then start the failback again.
         if topic.state.partitions.contains(where: \.keepsOwnRecords) {
             topic.state.failoverEpoch = -1
         }

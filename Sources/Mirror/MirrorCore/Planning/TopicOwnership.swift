@@ -165,9 +165,9 @@ extension MirroredTopicState {
     fileprivate func sharedRange(of index: Int) -> (end: Int64, markerCount: Int64) {
         guard index < partitions.count else { return (0, 0) }
         let cut = partitions[index]
-        // `failoverEpoch` is negative if a failback of the topic was cancelled. In that case, the log still ends with
-        // records that the other cluster does not have. These records begin at `sharedEndOffset`, so return that
-        // offset.
+        // A negative `failoverEpoch` means that an operator started to mirror the topic back to this cluster, and then
+        // cancelled that failback. The local log still ends with records that exist only in this cluster. The records
+        // that both clusters share end at `sharedEndOffset`.
         guard failoverEpoch >= 0 else { return (cut.sharedEndOffset, 0) }
         return (cut.endOffset, max(0, cut.failoverMarkerCount))
     }

@@ -34,9 +34,12 @@ final class CutSearch {
     /// The limit is short because all topics get their new offsets only when the search ends. Waiting for one lagging
     /// topic delays all other topics.
     private static let waitTimeout = Duration.seconds(1)
-    /// How long the mirror reads the source cluster's high watermarks more frequently, by sending overlapping requests
-    /// (see `PipelinedReadings`). The mirror switches to this mode when its readings do not show whether a transaction
-    /// ended before or after the offsets at which a failover would truncate the logs.
+    /// How long the mirror keeps sending overlapping requests for the source cluster's high watermarks (see
+    /// `PipelinedReadings`).
+    ///
+    /// The mirror uses the high watermarks to choose offsets at which a failover splits no transaction. Sometimes it
+    /// cannot tell whether a transaction ended before or after these offsets. It then switches to overlapping requests,
+    /// which sample the high watermarks more often.
     private static let overlapDuration = Duration.seconds(60)
 
     private let coordinator: MirrorCoordinator
@@ -122,9 +125,9 @@ final class CutSearch {
         if coordinator.topologyCache.covers(attempt) {
             attempt.confirmedHighWatermarks = coordinator.topologyCache.confirmedHighWatermarks
         }
-        // Decide whether to pipeline the requests for the source cluster's high watermarks. Pipelining helps only if
-        // the round-trip time to the source cluster is long. The first attempt of each `CutSearch` (`deadline` is still
-        // nil) skips this test, because pipelined requests are also used to measure the round-trip time.
+        // Pipeline the requests for the source cluster's high watermarks only if the round-trip time is long. As an
+        // exception, the first attempt of a search (`deadline` is nil) can pipeline at any round-trip time, because the
+        // mirror needs pipelined requests to measure that time.
         let isUseful =
             deadline == nil || coordinator.roundTrips.shortest >= PipelinedReadings.roundTripMin
         guard isUseful, loop.now < coordinator.overlapEndTime else {
@@ -135,10 +138,10 @@ final class CutSearch {
         PipelinedHighWatermarkReader(of: partitions, in: topology, for: coordinator).run {
             [self] readings, failure in
             let roundTrip = coordinator.roundTrips.shortest
-            // The mirror must know the order in which the source brokers executed the pipelined requests. A single
-            // broker executes them in the order in which they were sent. With several brokers, the mirror deduces the
-            // order from the send and receive times. For requests that overlap in time, it must assume a minimum
-            // network delay. Record whether the result depends on that assumption.
+            // The mirror needs the order in which the source brokers executed the pipelined requests. A single broker
+            // preserves the send order. If requests to several brokers overlap in time, the mirror infers the order
+            // from the send and receive times. This inference assumes that no round trip is much faster than
+            // `roundTrip`. Record whether `attempt` relies on this assumption.
             attempt.assumesLinkDelay =
                 topology.brokers.count > 1
                 && readings.assumesLinkDelay(shortestRoundTrip: roundTrip)
@@ -148,9 +151,9 @@ final class CutSearch {
                     producersWithoutPendingMarkers: reading.producersWithoutPendingMarkers)
             }
             sourceFailure = sourceFailure ?? failure
-            // `orderedReadings` has dropped each response whose place in the source cluster's execution order is
-            // uncertain. If `attempt` has received too few responses, read the high watermarks again, one request at a
-            // time.
+            // The loop above may have added too few high watermarks to `attempt`, because it omits a response if the
+            // mirror cannot tell in which order the source cluster executed the requests. If more high watermarks are
+            // needed, send further requests, one at a time.
             continueReadings(of: attempt)
         }
     }

@@ -15,12 +15,13 @@ internal import Ports
 /// expensive. While the source cluster is idle, the coordinator only checks that the stored offsets are still up to
 /// date.
 extension MirrorCoordinator {
-    /// Advances the timestamp of the stored failover offsets if the source cluster is still idle. These are the offsets
-    /// at which a failover would end the mirrored logs, and the new timestamp shows that they are still up to date. If
-    /// the source cluster is no longer idle, this method clears `idleSource` instead.
+    /// Records that the mirror is still up to date, if the source cluster is still idle. The cluster metadata stores
+    /// the offsets at which a failover would truncate the logs, and the time up to which the logs would then be
+    /// complete. This method keeps the offsets and advances the time.
     ///
-    /// This method sends no request to the source cluster. The source counts as idle as long as this cluster has
-    /// fetched no change from the mirrored partitions or from the source's `__consumer_offsets`.
+    /// The source counts as idle as long as this cluster has fetched no change from the mirrored partitions or from the
+    /// source's `__consumer_offsets`. This check needs no request to the source cluster. If the source is no longer
+    /// idle, the method only clears `idleSource`.
     func renewCutIfIdle(_ planner: MirrorPlanner, then: @escaping () -> Void) {
         guard let idle = idleSource else { return then() }
         let (topics, queryTime) = (planner.mirror.topics, loop.wallTime)
@@ -52,9 +53,10 @@ extension MirrorCoordinator {
     {
         guard let idle = idleSource, idle.topology == topology else { return then(false) }
         guard idle.hasPartitions else { return then(true) }
-        // The mirror is now reading the group offsets from the source's `__consumer_offsets`. If it lacked that
-        // permission earlier, it has stored offsets from the group coordinators instead, which can be out of date. In
-        // that case, report the source as changed, so that the mirror stores the group offsets again.
+        // The mirror prefers to read the group offsets from the source's `__consumer_offsets`. Without permission to
+        // read that topic, it asks the group coordinators, whose offsets can be out of date. If the mirror can now read
+        // the topic but its stored offsets came from the coordinators, report a change. The mirror then replaces the
+        // stored offsets.
         guard !reader.isReading else {
             return then(currentPlanner()?.mirror.hasExactOffsets == true)
         }

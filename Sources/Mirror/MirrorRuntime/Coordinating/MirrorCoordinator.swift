@@ -39,9 +39,11 @@ final class MirrorCoordinator {
     /// The state of the periodic copying of the source cluster's topic list, configs and ACLs.
     var following = Following()
     var history = CutHistory()
-    /// Until this time, the coordinator pipelines its requests for the source cluster's high watermarks, to get more
-    /// frequent samples (see `PipelinedReadings`). The coordinator sets this time when its samples do not show whether
-    /// a transaction ended before or after the offsets at which a failover would truncate the logs.
+    /// Until this time, the coordinator pipelines its requests for the source cluster's high watermarks, to sample them
+    /// more often (see `PipelinedReadings`).
+    ///
+    /// The coordinator needs the samples to find offsets at which a failover would split no transaction. It sets this
+    /// time when the samples were too far apart to find such offsets.
     var overlapEndTime = Instant.zero
     var roundTrips = PipelinedReadings.RoundTrips()
     /// The IDs of the source cluster's topics. The coordinator updates this set just before each computation of the
@@ -62,10 +64,11 @@ final class MirrorCoordinator {
     /// Normally the coordinator updates the log start offsets whenever it computes the offsets at which a failover
     /// would truncate the logs. Scheduled updates are needed only while that computation fails.
     var logStartTime: Instant?
-    /// A failover is known to keep the records that the source cluster committed up to this time.
+    /// The time up to which the mirror is known to be complete. A failover would keep all records that the source
+    /// cluster committed up to this time.
     ///
-    /// While the source is idle, the coordinator advances this time without always writing it to the cluster metadata.
-    /// The time in the metadata can therefore be earlier.
+    /// While the source is idle, the coordinator advances this value in memory, but does not write every change to the
+    /// cluster metadata. The metadata can therefore hold an earlier time.
     var confirmedCutTime = Timestamp.none
     /// The reason why the planned failover (`--switch`) cannot finish yet, or nil. The coordinator updates this value
     /// each time it stores the offsets at which a failover would end the mirrored logs.

@@ -75,9 +75,9 @@ final class ReplicaCopy: CopyTarget {
             }
             end.maxProducerID = partition.highestAssignedProducerID
         }
-        // Resume the check for missed tombstones if the log has an unchecked offset gap. A gap can mean that the source
-        // cluster compacted a tombstone away before the mirror copied it. The gaps below the partition's failover
-        // offset (`mirror.cut.endOffset`) have already been checked, so only later gaps count.
+        // An offset gap in a compacted log can mean that the source cluster removed a tombstone before the mirror
+        // copied it. The mirror therefore checks each gap for missed tombstones. It has already checked the gaps below
+        // `mirror.cut.endOffset`. If the log has a gap beyond that offset, resume the check.
         end.hasUncheckedGaps =
             !isAligning && partition.settings.cleaning != nil
             && partition.log.copiedGapEnd.rawValue > mirror.cut.endOffset
@@ -142,12 +142,13 @@ final class ReplicaCopy: CopyTarget {
     }
 
     func append(_ append: PartitionCopy.Append) {
-        // The mirror alternates between two kinds of fetch. One kind copies new records. The other kind rereads source
-        // records to check that the mirror has copied every tombstone (`TombstoneCheck`). If this fetch has found
-        // offset gaps from compaction, keep copying instead, because each new gap can force the check to start over.
+        // Decide the purpose of the next fetch. The mirror normally alternates between fetching new records and
+        // rereading old records to check for missed tombstones (`TombstoneCheck`). If the records just fetched have
+        // offset gaps, postpone the check and fetch new records again, because each further gap could restart the
+        // check.
         isCheckNext = !append.hasGaps
-        // Make the check for missed tombstones skip the offsets below the local log start offset, because the local log
-        // has no records to compare there. End the check if it has no offsets left.
+        // `copy.check` looks for missed tombstones by comparing local records with the source's records. Start that
+        // comparison no lower than the local log start offset, and end the check if nothing is left to compare.
         copy.check?.skip(to: partition.log.logStartOffset)
         copy.concludeCheck()
         guard !isAligning else {
@@ -174,8 +175,8 @@ final class ReplicaCopy: CopyTarget {
     /// True if the mirror must copy the whole log again during a failback (mirroring back to the original cluster).
     /// That is necessary if this cluster has deleted old records that the source cluster still has.
     ///
-    /// Records that have expired need not be copied again. The deleted records count as expired if even the oldest
-    /// remaining local batch is older than the retention time.
+    /// The value is false if the oldest local batch is already past the retention time. The deleted records came before
+    /// that batch, so they are assumed to be past the retention time too.
     private var lacksSharedRecords: Bool {
         let log = partition.log
         guard copy.sourceStart < min(log.earliestOffset, start) else { return false }
@@ -328,11 +329,12 @@ final class ReplicaCopy: CopyTarget {
             return report.isFailed = true
         }
         // Fail if the local log has records that the source cluster lacks, unless the operator has agreed to remove
-        // them. The `--start` command has already looked for such records, but it can miss them in two cases:
+        // them. The command that starts the mirror (`--start`) makes the same check, but it can miss such records in
+        // two cases:
         //
-        // - The local topic was still writable, and a producer wrote to it after the command's check.
-        // - The topic had moved to the other cluster in a planned failover. The command assumes, without checking, that
-        //   everything appended to the local log after such a failover is a transaction marker.
+        // - A producer wrote to the local topic after the command's check.
+        // - The records were written after a planned failover had moved the topic to the other cluster. The command
+        //   does not read that part of the log, because it expects only transaction markers there.
         let ownStart = max(Offset(mirror.cut.ownRecordsOffset), partition.log.logStartOffset)
         guard mirror.topic.isConfirmed || partition.hasOnlyMarkers(from: ownStart) else {
             report.problem =

@@ -11,22 +11,23 @@ public struct FencedBatch: Hashable, Sendable {
 /// The state machine that allows only one schema registry instance to append to the schemas topic
 /// (docs/design/schema-registry.md).
 ///
-/// All instances write as the same idempotent producer. To become the writer, an instance appends a record with the
-/// next producer epoch. This record is called a *claim*. From then on, the broker rejects the batches of all earlier
-/// epochs (KIP-360).
+/// All instances write as the same idempotent producer. An instance becomes the writer in two steps:
 ///
-/// The instance then reads the topic. If its own claim is the last claim there, the instance has seen all records of
-/// the other instances, and they cannot append more without a new claim. This protocol is safe even if several
-/// instances believe that they were elected as the writer. The election only keeps them from fencing each other
-/// repeatedly.
+/// 1. It appends a record with the next producer epoch. This record is called a *claim*. From then on, the broker
+/// rejects the batches of all earlier epochs (KIP-360).
+/// 2. It reads the topic. If its own claim is the last claim in the topic, the instance is the writer. It has now seen
+/// all records of the other instances, and they cannot append more records without a new claim.
 ///
-/// When a producer ID runs out of epochs, the instances move to the next producer ID. The highest epoch is reserved for
-/// a final claim, which fences the old producer ID. Each claim contains a *token*, a number that encodes both the
-/// producer ID and the epoch.
+/// The instances also elect a writer, but only to avoid fencing each other repeatedly. The two steps are safe even if
+/// several instances believe that they have won the election.
 ///
-/// For a new claim, an instance adds 1 to the token of the last claim in the topic. The broker can reject this token,
-/// for example if the last claim was forged or if compaction has removed a later claim. The instance then tries higher
-/// tokens until the broker accepts a claim. It needs a few attempts for each producer ID that has already been used.
+/// When a producer ID runs out of epochs, an instance uses the highest epoch for a final claim, which fences that
+/// producer ID. The instances then move to the next producer ID.
+///
+/// Each claim contains a *token*, a number that encodes both the producer ID and the epoch. A new claim uses the token
+/// of the last claim in the topic, plus 1. The broker can reject the new claim, for example if that last claim was
+/// forged, or if compaction has removed a claim with a higher token. The instance then tries higher tokens until the
+/// broker accepts a claim. Skipping one used producer ID takes a few attempts.
 public struct WriterFence: Sendable {
     /// The first producer ID that writers use. Controllers allocate IDs from 0 upwards and never reach this ID.
     private static let firstProducerID: Int64 = 0x7352 << 48

@@ -42,9 +42,10 @@ package final class MetadataStore {
     let openedAt: Timestamp
     package let dataLossMarker: DataLossMarker
     let newVoterMarker: NewVoterMarker
-    /// The offset that the metadata log had reached before this startup, according to the high watermark checkpoint
-    /// files. If the files differ, the highest offset counts. The value is zero if the metadata log ended below that
-    /// offset at startup, which means that the log was rolled back.
+    /// The metadata log's high watermark before this startup, as stored in the checkpoint files. If the files differ,
+    /// the highest offset is used.
+    ///
+    /// If the log was rolled back and no longer reaches the stored high watermark, the value is zero.
     var checkpointedEnd = Offset.zero
     /// The disk space reserved for the metadata log.
     package var reserve: DiskReserve?

@@ -36,9 +36,9 @@ package final class BrokerSessionTable: Sendable {
         /// heartbeat must wait for the controller to handle it.
         fileprivate let requestsChange: Bool
 
-        /// The start of the period in which the voters must have confirmed that this controller still leads the quorum.
-        /// Without a confirmation in that period, the response to this heartbeat must not renew the broker's lease
-        /// (decision 0010).
+        /// The earliest acceptable time of the controller's last leadership confirmation (decision 0010). In such a
+        /// confirmation, the voters acknowledge that this controller still leads the quorum. If the last confirmation
+        /// is older than this time, the response to this heartbeat must not renew the broker's lease.
         package var confirmationMin: Instant { arrival - ControllerSettings.confirmationAgeMax }
     }
 
@@ -61,11 +61,11 @@ package final class BrokerSessionTable: Sendable {
         var changeCount = 0
     }
 
-    /// The brokers' sessions. A broker has an entry while at least one of these conditions holds:
+    /// The brokers' sessions. A broker has an entry in either of these cases:
     ///
-    /// - A heartbeat of the broker is queued for the controller.
-    /// - The controller has stored a response (`grant`) for the broker. The event loop that runs Raft answers the
-    ///   broker's heartbeats with that response, without waiting for the controller.
+    /// - A heartbeat from the broker is waiting in the controller's queue.
+    /// - The controller has stored its latest heartbeat response to the broker (`grant`). While the controller is busy,
+    ///   the Raft event loop answers the broker's next heartbeats by repeating the stored response.
     private let sessions = Mutex<[Key: Session]>([:])
 
     /// Records that a heartbeat has arrived and is queued for the controller. The caller must then pass the result to

@@ -17,10 +17,10 @@ package struct FileSystemUsage: Equatable, Sendable {
         case critical
     }
 
-    /// The caps on the free bytes and free inodes at which the pressure becomes `critical`.
+    /// The upper limits for the `critical` threshold, in bytes and in inodes.
     ///
-    /// The pressure is `critical` if less than a tenth of the file system is free, and the free amount is also below
-    /// the cap. The pressure is already `low` at 1.5 times the amount at which it becomes `critical`.
+    /// The threshold is a tenth of the file system's capacity, but at most this limit. The pressure is `critical` if
+    /// the free amount is below the threshold, and `low` if the free amount is below 1.5 times the threshold.
     static let criticalBytesMax: Int64 = 4 << 30
     static let criticalInodesMax: Int64 = 100_000
     /// The number of free inodes that a full directory needs before it accepts appends again. This number suffices for

@@ -250,9 +250,9 @@ package final class LogWriteBack {
                 continue
             }
             flush.job.replica.flushWriteFailed(.file(failure), in: directory)
-            // The write has failed, so queue the flush for a retry. Do not make the callers that have requested a
-            // checkpoint of this log wait for the retry. Otherwise a full disk would block the periodic checkpoint of
-            // all logs.
+            // The write has failed, so queue the flush for a retry. Complete this log's pending checkpoint requests
+            // now, without waiting for the retry. On a full disk, the retries could keep failing, and waiting for them
+            // would block the periodic checkpoint of all logs.
             let waiters = exchange(&flush.job.checkpointWaiters, with: [])
             requeue(flush.job, for: .retry)
             for done in waiters { done() }

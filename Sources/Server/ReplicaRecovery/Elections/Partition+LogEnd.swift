@@ -33,12 +33,13 @@ extension Partition {
     /// make the log more complete.
     ///
     /// No checksum covers the base offset and the leader epoch of a batch, so corruption can make a log look longer
-    /// than it is. The result therefore leaves out two parts of the log:
+    /// than it is. The result therefore treats the log as ending before:
     ///
-    /// - Everything from the first batch whose leader epoch is higher than the partition's current leader epoch.
-    /// - The records that log recovery has marked as unreliable, but only while they are at the end of the log. If the
-    ///   replica has since fetched more records, a leader has confirmed the log's end. Leaving the records out in that
-    ///   case could let a shorter log win the election.
+    /// - The first batch whose leader epoch is higher than the partition's current leader epoch.
+    /// - Any records at the end of the log that log recovery has marked as unreliable.
+    ///
+    /// Unreliable records do count once the replica has fetched further records after them, because a leader has then
+    /// confirmed the log's end. Reporting too low an end offset could let a shorter log win the election.
     func logSummary(epochCount: Int) -> (endOffset: Offset, epochEnds: [OffsetAndEpoch]) {
         var epochEnds: [OffsetAndEpoch] = []
         let impossibleEpoch = log.epochEntries.first { $0.epoch > assigned.leaderEpoch }

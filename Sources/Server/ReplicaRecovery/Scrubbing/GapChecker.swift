@@ -202,10 +202,9 @@ final class GapChecker {
     }
 
     private func confirm(_ partition: Partition) {
-        // `confirmGaps` declares the log's offset gaps harmless, so that the broker never checks them again. Do not
-        // call it while the log is known to have lost records. The lost range may not be saved in the manifest file
-        // yet, in which case a restart would forget it. The broker must then be able to find the loss again by checking
-        // the gaps.
+        // Do not declare the log's offset gaps harmless while the log is known to have lost records. After
+        // `confirmGaps`, the broker never checks the gaps again. If the broker then restarted before it had saved the
+        // lost range in the manifest file, it would have no way to rediscover the loss.
         guard partition.log.health.missingRanges.isEmpty || partition.assigned.replicas.count == 1
         else {
             return

@@ -187,11 +187,11 @@ extension LogScrubber {
         context.node.log.info("segmentRepaired", ["partition": partition.name, "file": path])
     }
 
-    /// Starts to rebuild the whole log from the leader. Called when a segment could not be repaired, because the
-    /// batches from the other replicas did not fit into the segment. Returns false if no rebuild starts.
+    /// Starts to rebuild the whole log from the leader. Returns false if no rebuild starts.
     ///
-    /// The rebuild starts only in these cases:
-    /// - The batches have a leader epoch that the local log may have lost together with the corrupt data.
+    /// The scrubber calls this method if it could not repair a segment, because another replica's batches do not match
+    /// the local log. A rebuild starts only if one of these causes can explain the mismatch:
+    /// - The local leader epoch cache may lack an epoch that starts in the corrupt part of the log.
     /// - The local segment is missing.
     /// - The log is compacted, so its batches can differ from replica to replica.
     private func beginRebuild(

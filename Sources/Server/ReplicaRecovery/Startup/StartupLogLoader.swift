@@ -147,9 +147,9 @@ package final class StartupLogLoader: Sendable {
             return
         }
         let file = RegistrationFile(in: open.handle.path, on: node.world.fileSystem)
-        // A running broker keeps its epoch in the registration file, and a controlled shutdown removes the epoch. If
-        // the file still has an epoch, someone may have copied a running broker's files over this directory. In that
-        // case, do not trust the clean shutdown marker.
+        // Trust the clean shutdown marker only if the registration file contains no broker epoch. A clean shutdown
+        // removes the epoch from that file, so the marker and the epoch normally do not exist together. If both exist,
+        // someone may have copied a running broker's files into this directory after the shutdown.
         if file.read() == nil { state.withLock { _ = $0.cleanDirectories.insert(open.handle.id) } }
         do throws(FileError) {
             try file.replace(

@@ -292,8 +292,8 @@ package final class FutureReplica {
     /// Retries the copy later, after corrupt data was read from the source log. Corruption does not take a directory
     /// offline. The scrubber repairs the data from another replica.
     private func waitForRepair(_ error: LogError) {
-        // If this copy serves to rebuild the log from the leader, fail the rebuild instead of waiting for a repair. The
-        // next rebuild attempt fetches the corrupt records from the leader again.
+        // If the future log is being written to rebuild the replica from the leader, do not wait for a repair. Fail the
+        // rebuild instead, because the next attempt will fetch the affected records from the leader again.
         guard rebuilder == nil else {
             return partition.reportFailure(of: rebuilder, in: directory, error)
         }
@@ -324,9 +324,9 @@ package final class FutureReplica {
                 directory.markFull()
                 return handleTargetFull()
             }
-            // Take the future log's directory offline. Skip this if the replica is rebuilding its log from the leader
-            // and the error is only a resource shortage, such as too many open files. A rebuild usually writes to the
-            // directory of the current log, so the current log would go offline too.
+            // An error normally takes the future log's directory offline. The exception is a resource shortage, such as
+            // too many open files, while the future log is being copied from the leader (a rebuild). In a rebuild, the
+            // current log is usually in the same directory, and would go offline too.
             if rebuilder == nil || !error.isResourceShortage {
                 // Take the directory offline first, so that the future log is not deleted. If the replacement of the
                 // current log has failed halfway, the future log may be the only log that the next startup finds.

@@ -224,9 +224,9 @@ final class GroupCommit {
 extension Partition: FlushableReplica {
     package func flushWriteFailed(_ error: LogError, in directory: LogDirectoryHandle) {
         guard error.isNoSpace else { return replicaManager.failDirectory(directory, error, name) }
-        // Mark the directory as full, but do not release any of the directory's general reserve of disk space. The
-        // failed write was a flush of in-memory batches. These batches have their own reserved space, which is now used
-        // up, and they are not allowed to use the general reserve.
+        // The disk had no space for the log's in-memory batches, so mark the directory as full. Do not release the
+        // directory's general reserve of disk space here. In-memory batches are allowed to use only the space that is
+        // reserved separately for them, and that space is already used up.
         guard directory.markFull() else { return }
         context.node.log.error(
             "diskFull", ["directory": directory.path, "partition": name, "cause": error])

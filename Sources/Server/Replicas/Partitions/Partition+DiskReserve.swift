@@ -45,9 +45,9 @@ extension Partition {
         var batches = RecordBatchSequence(records)
         do throws(RecordBatchError) {
             guard isNeeded, let header = try batches.next()?.header else { return false }
-            // Transaction markers may always use the reserved disk space. Batches of earlier leader epochs may use it
-            // too, because a new leader needs its followers to catch up to the start of its epoch. This second rule
-            // does not apply to a mirrored log. Its batches have the source cluster's leader epochs, which cannot be
+            // Allow the reserved disk space for transaction markers and for batches of earlier leader epochs. A new
+            // leader cannot serve all committed records until enough followers have stored these earlier batches. In a
+            // mirrored log, allow only markers: the batches carry the source cluster's leader epochs, which cannot be
             // compared with the local leader epoch.
             return header.isControl
                 || !keepsSourceEpochs && header.partitionLeaderEpoch < assigned.leaderEpoch

@@ -32,10 +32,15 @@ extension Partition {
             replicaManager.followerListener?.followerOffsetsChanged(self)
             return
         }
-        // Normally, keep the records below `point`. The exception is a broker that was down when the operator confirmed
-        // a quorum recovery (docs/design/quorum.md). Since that confirmation, retention may have deleted all of the
-        // leader's records below `point`. If so, the broker cannot verify its own records against the leader's log. It
-        // therefore removes all of its local records, and saves a copy for the operator.
+        // Normally, keep the records below the divergence offset (`point`). Remove all local records instead if both of
+        // these conditions hold:
+        //
+        // - This broker was down when the operator confirmed a recovery of the metadata quorum (docs/design/quorum.md),
+        //   so the operator has not examined its records.
+        // - The leader has no records below `point`, for example because of retention. The local records below `point`
+        //   therefore cannot be compared with the leader's log.
+        //
+        // The broker saves a copy of the removed records for the operator.
         let isUnexamined = context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
         let keepsPrefix = !isUnexamined || point > leaderStart
         let target = truncationTarget(removingFrom: keepsPrefix ? point : log.logStartOffset)

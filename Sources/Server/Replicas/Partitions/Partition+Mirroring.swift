@@ -31,20 +31,22 @@ extension Partition {
     /// epochs. The local leader does not add its own epoch to such a log.
     var keepsSourceEpochs: Bool { mirror.map { !$0.topic.phase.isDetached } ?? false }
 
-    /// Returns true if this replica must remove the latest epoch from its leader epoch cache when that epoch has no
-    /// records. In a mirrored log, such an epoch would make the log reject the source cluster's batches, which have
-    /// lower epochs.
+    /// Returns true if this replica must remove the latest epoch from its leader epoch cache, in case that epoch has no
+    /// records.
     ///
-    /// The exception is a follower whose records have all been deleted. This follower may have missed a failback, which
-    /// turned the local topic into a mirror of the other cluster's topic. The follower keeps the epoch, because nothing
-    /// else shows that its log dates from before the failback.
+    /// The result is normally true for a mirrored log. The source cluster's batches can have lower epochs than the
+    /// empty epoch, and the log would reject these batches.
+    ///
+    /// The result is false for a follower whose records have all been deleted. This follower may have missed a
+    /// failback, which turned the local topic into a mirror of the other cluster's topic. The empty epoch is then the
+    /// only evidence that the follower's log dates from before the failback.
     func mustDropEmptyEpoch(asLeader isLeader: Bool) -> Bool {
         let isPurged = log.logStartOffset > .zero && log.logStartOffset == log.logEndOffset
         return keepsSourceEpochs && (isLeader || !isPurged)
     }
 
-    /// True if the log's latest leader epoch is older than the failover of the mirrored topic. A failover truncates the
-    /// topic's logs, and such a log may not have been truncated yet.
+    /// True if this log may still need the truncation that a mirror failover requires. A failover raises the leader
+    /// epoch to `failoverEpoch`. The value is true if the log's latest epoch is still below `failoverEpoch`.
     private var precedesFailover: Bool {
         mirror.map { (log.latestEpoch ?? .none).rawValue < $0.topic.failoverEpoch } ?? false
     }
@@ -140,24 +142,27 @@ extension Partition {
         }
     }
 
-    /// Returns the offset to which the log must be truncated in order to remove the records from `offset` on.
+    /// Returns the offset to which the log must be truncated in order to remove the records from `offset` on. Normally
+    /// the result is `offset` or the log start offset, whichever is higher.
     ///
-    /// Normally the result is `offset` or the log start offset, whichever is higher. A failback (mirroring back into
-    /// the former source cluster) removes the records that only this cluster has, and has two special cases:
+    /// A failback (mirroring back into the former source cluster) has two exceptions:
     ///
-    /// - `offset` is below the log start offset. The result is still `offset`, because the source cluster has different
-    ///   records from there on.
-    /// - Compaction may have deleted a record below `offset` because a record at or after `offset` has the same key.
-    ///   Truncating at `offset` would lose that key. The result is then low enough to empty the log, and the mirror
-    ///   copies the log again in the phase `logTruncation`.
+    /// - The result can be below the log start offset, because the two clusters have different records from `offset`
+    ///   on.
+    /// - The result empties the log if a truncation at `offset` could lose a key. This happens if compaction has
+    ///   removed the key's old record, and the truncation would remove its newer record. The mirror then copies the
+    ///   whole log again.
     ///
-    /// If a failover interrupts the failback, a newly elected leader also empties its log in the second case. The
-    /// failover is then reported as incomplete.
+    /// The second exception also applies to a newly elected leader after a failover has interrupted the failback. If
+    /// that leader empties its log, the failover is reported as incomplete.
     func truncationTarget(removingFrom offset: Offset) -> Offset {
         guard let mirror else { return max(offset, log.logStartOffset) }
-        // A failback mirrors a topic back into its former source cluster. The failback first resets `stableOffset` to
-        // zero. The mirror sets the value again when it stores the offsets for the next failover. A zero therefore
-        // means that the failback has not finished.
+        // Detect a failback that a failover has interrupted. A failback mirrors a topic back into its former source
+        // cluster.
+        //
+        // Before the failback truncates the log, it sets `stableOffset` to zero, which hides all records from
+        // `read_committed` consumers. The mirror raises `stableOffset` again after it has copied the log. If the value
+        // is still zero, the failback has not finished.
         let isInterruptedFailback = follower == nil && mirror.cut.stableOffset == 0
         if mirror.topic.phase == .logTruncation || isInterruptedFailback,
             mayLackSharedRecords(below: offset)
@@ -172,12 +177,12 @@ extension Partition {
     /// remove the newer record too.
     func mayLackSharedRecords(below offset: Offset) -> Bool {
         guard let mirror else { return false }
-        // A replica that has fetched from an already compacted log can only detect that compaction by its offset gaps.
-        // These gaps matter only in a failback (mirroring back into the former source cluster). Otherwise, the gaps
-        // were copied from the source cluster and do not affect the records below `offset`.
+        // `cleanedUpTo` covers only this replica's own compaction. The replica may also have fetched records that were
+        // already compacted, which shows as offset gaps. Check for such gaps only in a failback (mirroring back into
+        // the former source cluster). In a failover, the gaps come from the source cluster and are harmless.
         //
-        // A failback normally truncates the log in the phase `logTruncation`. A replica that was down during that phase
-        // truncates later, and the comparison with `sharedEndOffset` detects this case.
+        // A failback normally truncates in the phase `logTruncation`. A replica that was down in that phase truncates
+        // later, so a truncation at or below the end of the two clusters' common records counts as a failback too.
         let mayBeFailback =
             mirror.topic.phase == .logTruncation || offset.rawValue <= mirror.cut.sharedEndOffset
         return log.cleanedUpTo > offset || mayBeFailback && mayHaveCopiedCompaction(beyond: offset)
@@ -185,11 +190,12 @@ extension Partition {
 
     /// Returns true if this replica may have fetched its records from a log that was already compacted beyond `offset`.
     ///
-    /// A Fetch response does not show how far the sender's log is compacted, so this method looks for offset gaps:
+    /// A Fetch response does not show how far the sender's log is compacted, but compaction leaves offset gaps. The
+    /// result is true in either of these cases:
     ///
-    /// - A gap at or above `offset` always makes the result true.
-    /// - A gap in the fetched records below `offset` makes the result true if this log has anything other than
-    ///   transaction markers from `offset` on.
+    /// - This log has a gap at or above `offset`.
+    /// - This log has copied a gap below `offset` from the sender, and also has data records at or above `offset`.
+    ///   Transaction markers do not count as data records.
     private func mayHaveCopiedCompaction(beyond offset: Offset) -> Bool {
         log.isCompacted(from: offset)
             || settings.cleaning != nil && log.copiedGapEnd > log.logStartOffset
@@ -256,9 +262,9 @@ extension Partition {
             var end = Offset(mirror.cut.endOffset)
             if mirror.topic.phase == .stopping { end = try endOfLastBatch(below: end) }
             guard end < log.logEndOffset else {
-                // No record has to be removed, but `hasRecordsBeyondCut` still prevents the replica from leading. That
-                // property is true because the log's latest leader epoch is from before the failover. Start the current
-                // leader epoch in the log, which makes the property false.
+                // The log has no records to remove. But its latest leader epoch is from before the failover, so
+                // `hasRecordsBeyondCut` treats the log as not truncated yet, and keeps the replica from leading. Start
+                // the current leader epoch in the log to show that the truncation is done.
                 try log.beginEpoch(assigned.leaderEpoch)
                 return becomeLeader(assigned, isFromResponse: false)
             }

@@ -27,9 +27,10 @@ extension Partition {
         let truncate: () throws(LogError) -> Void
     }
 
-    /// Runs the fsyncs that a truncation to `offset` needs in the background, and then calls `truncate`.
+    /// Prepares a truncation to `offset` by running the necessary fsyncs on a background thread. Calls `truncate` when
+    /// the fsyncs have finished.
     ///
-    /// If an fsync fails or the replica's state changes in the meantime, this method skips `truncate`. The follower
+    /// `truncate` is not called if an fsync fails, or if the replica's state changes during the fsyncs. The follower
     /// tries again when the leader's next response asks for the truncation.
     func prepareTruncation(to offset: Offset, then truncate: @escaping () throws(LogError) -> Void)
         throws(LogError)
@@ -70,8 +71,9 @@ extension Partition {
         directory.flusher.sync([], paths: sync.paths, on: context.loop) { failure in
             let (partition, pending) = bound.take()
             if failure == nil, !directory.isOffline { partition.manifestSynced(sync) }
-            // It is harmless if the sync did not find the log's manifest file. If the log's directory has just been
-            // renamed, the file still exists under the new path. Otherwise the truncation will write the file again.
+            // Ignore a "file not found" error from the fsync of the log's manifest file. Either the log's directory has
+            // just been renamed and the file exists under the new path, or the file is missing and the truncation will
+            // write it again.
             if let failure, failure.kind != .notFound {
                 partition.syncFailed(failure, in: directory)
             }

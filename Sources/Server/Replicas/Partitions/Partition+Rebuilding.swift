@@ -133,12 +133,12 @@ extension Partition {
         guard let isHighWatermarkCurrent = leader?.isHighWatermarkCurrent else {
             return .failure(.notLeaderOrFollower)
         }
-        // Reject the follower's rebuild in two cases:
+        // Reject the follower's rebuild if the rebuild could lose records. There are two such cases:
         // - This log has an offset gap that has not been checked against another replica. The gap may be a lost segment
         //   whose records the follower still has.
-        // - This leader was just elected, so its high watermark may be too low, and compaction has run above that high
-        //   watermark. The follower could then finish its rebuild too early. It would have neither the old records that
-        //   compaction removed nor the newer records that replaced them.
+        // - This leader was just elected, and its high watermark is still below the offset up to which the log has been
+        //   compacted. The follower could stop copying at that high watermark. Compaction may have kept a key's record
+        //   only above that offset, so the rebuilt log would lack the key.
         guard log.health.unconfirmedGaps.isEmpty,
             isHighWatermarkCurrent || !log.isCompacted(from: highWatermark)
         else { return .failure(.offsetNotAvailable) }

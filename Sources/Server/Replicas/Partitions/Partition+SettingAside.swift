@@ -125,12 +125,13 @@ extension Partition {
     /// broker keeps a copy of the removed records, and stores this classification with the copy.
     private func impactOfKeeping(_ removal: Removal) -> SetAsideImpact {
         guard context.isDeletionHeld else { return removal.impact ?? .possiblyCommitted }
-        // An operator has recovered the metadata quorum, and has not confirmed the recovery yet. The recovered ISR may
-        // be outdated, so the leader may lack committed records. The removal may thus lose more than `removal.impact`
-        // says, so assume a worse impact:
+        // An operator has recovered the metadata quorum, and has not confirmed the recovery yet. The ISR in the
+        // recovered metadata may be outdated, so a replica that lacks committed records may have become the leader.
+        // Records can then look uncommitted although they were committed. To be safe, classify the records more
+        // pessimistically:
         //
-        // - Records that seem safe to delete (the impact is nil) count as possibly committed.
-        // - All other records count as committed.
+        // - If the records seem safe to delete (`removal.impact` is nil), count them as possibly committed.
+        // - Otherwise, count them as committed.
         return removal.impact == nil ? .possiblyCommitted : .committed
     }
 

@@ -28,10 +28,11 @@ extension Partition {
         try writeMoveMarker(to: moved.directory)
         let fileSystem = context.node.world.fileSystem
         do throws(LogError) {
-            // Durably give the future log's directory the regular name of a future log, if it has another name. It has
-            // another name if a follower has rebuilt its log from the leader: the unfinished copy uses the directory
-            // name of a deleted log. This rename must precede the rename of the current log, so that the broker finds
-            // the future log after a crash.
+            // Move the future log to the path at which startup looks for it after a crash (`completePath`). This must
+            // be durable before the current log is renamed.
+            //
+            // The move is necessary only if a follower has rebuilt its log by copying the leader's log. During that
+            // copy, the new log's directory is named as if the log were deleted.
             if case let path = completePath(of: moved), path != moved.log.directory,
                 moved.log.isOnDisk
             {
@@ -152,13 +153,12 @@ extension Partition {
 
     /// Indicates whether the old log may contain committed records that the rebuilt log lacks.
     ///
-    /// The value is `.noLoss` for an ordinary rebuild. Such a rebuild is needed only because the leader's compaction
-    /// may have removed tombstones or markers before this replica fetched them. The broker keeps old logs on disk, but
-    /// when disk space is low, it deletes the old logs that are marked `.noLoss`. Otherwise, the many rebuilds after an
-    /// outage could fill the disk.
+    /// The value is `.noLoss` if the only reason for the rebuild is that this replica may have missed tombstones or
+    /// transaction markers that the leader has compacted away. An outage can cause many such rebuilds, and their old
+    /// logs could fill the disk. The value `.noLoss` allows the broker to delete these logs when disk space is low.
     ///
-    /// The value is `.possiblyCommitted` for any other rebuild, because the leader's log may be incomplete. For
-    /// example:
+    /// The value is `.possiblyCommitted` if the rebuild has another reason, or if the leader's log may be incomplete.
+    /// For example:
     ///
     /// - A leader that runs Apache Kafka does not detect that it has lost segments.
     /// - After an unclean election, the leader may lack a key's newest record. If compaction has already removed the

@@ -30,11 +30,12 @@ extension Partition {
         if syncState == .idle { replicaManager.groupCommit.add(self) }
     }
 
-    /// Acknowledges the records that were appended during an fsync of the log, without waiting for another fsync. Call
-    /// this method when the fsync ends. The method does nothing unless the topic has `flush.before.ack=false`.
+    /// Acknowledges the records that were appended while an fsync of the log was running. Call this method when the
+    /// fsync ends. The method does nothing unless the topic has `flush.before.ack=false`.
     ///
-    /// Transaction markers are an exception, because they must be durable before they are acknowledged. If a marker was
-    /// appended during the fsync, this method starts another fsync, and the acknowledgement waits for it.
+    /// In such a topic, ordinary records need no fsync, so they are acknowledged at once. A transaction marker must be
+    /// durable first. If the new records include a marker, this method starts another fsync, and the acknowledgement
+    /// follows that fsync.
     func acknowledgeUnsyncedRecords() {
         if !settings.flushBeforeAck, role != .idle { syncIfNeeded() }
     }

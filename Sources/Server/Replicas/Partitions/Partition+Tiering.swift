@@ -166,9 +166,9 @@ extension Partition {
         guard follower != nil || isWaitingToLead, !areAppendsBlocked, !lifecycle.isTruncating,
             offset > log.logEndOffset
         else { return }
-        // Restarting the log at `offset` removes all local records. A newly elected leader has no proof that remote
-        // storage has a copy of these records. So if this replica is about to become the leader, treat the records as
-        // possibly committed. They are then kept elsewhere on disk instead of being deleted
+        // The log is about to be emptied, and will continue at `offset`. If this replica is waiting to become the
+        // leader, it has no proof that remote storage has a copy of the local records. In that case, classify the
+        // records as possibly committed, so that the broker saves them in a separate directory for an operator
         // (docs/design/tiered-storage.md).
         let removal = removalOfWholeLog(
             restartingAt: offset,

@@ -69,9 +69,10 @@ extension Partition {
     /// The offset that the high watermark must reach before a consumer's read is served; nil if the read need not wait.
     var readBarrierOffset: Offset? {
         guard let leader else { return nil }
-        // After a crash, the high watermark restarts at its checkpointed value. Acknowledged records of earlier leader
-        // epochs can then be above the high watermark until the leader has synced them. To keep the consumer from
-        // missing these records, also wait for the high watermark to reach the start of the current leader epoch.
+        // Also wait until the high watermark has reached the start of the current leader epoch. After a crash, the high
+        // watermark restarts at its checkpointed value, which can be below records that were acknowledged in earlier
+        // epochs. It passes these records only when the leader has synced them. Without the wait, the consumer would
+        // not see them.
         let end = max(uncommittedAckEnd, leader.epochStart)
         return end > highWatermark && leader.commitsWithoutFollowers ? end : nil
     }

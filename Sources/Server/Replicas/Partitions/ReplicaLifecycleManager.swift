@@ -326,9 +326,9 @@ package final class ReplicaLifecycleManager {
         }
         // If the topic can be undeleted, retain its log for a later undeletion.
         //
-        // There is one exception. After a quorum recovery (`isHeld`), the metadata may be outdated: it may show a topic
-        // as deleted although the topic was undeleted and has new records. If this broker has seen no request to delete
-        // the replica (`isStray`), the code below keeps the log as a stray log instead.
+        // Skip this step after a recovery of the metadata quorum (`isHeld`), if this broker has seen no request to
+        // delete the replica (`isStray`). The recovered metadata may be outdated, and may show the topic as deleted
+        // although it is in use again. The code below keeps such a log as a stray log.
         if !(isStray && isHeld), replicaManager.deletedLogListener?.retain(partition) == true {
             return
         }

@@ -60,9 +60,9 @@ final class ReplicaRebuilder {
     /// Returns true if the replica fetcher may fetch this partition during the rebuild. After a result of false, the
     /// rebuilder notifies the fetcher when it may resume.
     func admitFetch() -> Bool {
-        // `state.admitFetch` can pause the follower's regular fetches to let the rebuild finish first. It must not do
-        // so if an obstacle, such as a full disk, prevents the rebuild. Try to start the rebuild now, so that `state`
-        // knows about any obstacle.
+        // The follower must rebuild its log from a new copy of the leader's log. `state.admitFetch` can pause the
+        // regular fetches until that rebuild is complete. It must not pause them if the rebuild cannot run, for example
+        // because the disk is full. Try to start the rebuild first, so that `state` learns of such an obstacle.
         startAttemptIfDue()
         let assigned = partition.assigned
         let wanted = min(max(partition.settings.minInSync, 2), assigned.replicas.count)

@@ -26,8 +26,8 @@ extension RecordAppender {
     /// Records that `batches` were rejected because their topics are unknown, so that the broker does not accept a
     /// producer's later batches out of order.
     ///
-    /// Every shard stores the rejections, because any shard may later own the partitions. The owner depends on the
-    /// topic's ID, which is not known yet.
+    /// The broker assigns each partition to one of its event loops, based on the topic ID. An unknown topic has no ID
+    /// yet, so this method records the rejections on every event loop that could get the partition.
     package func recordRejections(of batches: [UnknownTopicBatch]) {
         for peer in peers {
             peer.runCoalesced { appender in

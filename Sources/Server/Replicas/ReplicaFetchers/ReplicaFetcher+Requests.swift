@@ -43,12 +43,12 @@ extension ReplicaFetcher {
             confirmation: own.map { .init(latency: $0.latency, reference: $0.reference) })
     }
 
-    /// The report that this fetcher adds to its Fetch requests if it suspects that the broker `leader` is slow, or nil
-    /// otherwise.
+    /// The report that this fetcher adds to its Fetch requests to tell the remote broker (`leader`) that it seems slow.
+    /// Nil if the remote broker does not seem slow.
     ///
-    /// The broker `leader` can also be a follower of other partitions, which the local broker leads. If it is a slow
-    /// follower of these partitions, the report tells it the latency of the healthy replicas. It can then compare that
-    /// value with its own latency.
+    /// The local broker measures the latency of the followers of the partitions that it leads. The remote broker can be
+    /// one of these followers. The report contains the latency of the healthy replicas, so that the remote broker can
+    /// compare its own latency with that value.
     private var referenceLatencyReport: ReferenceLatencyReport? {
         let slow = context.node.slowReplicas.current.first { $0.location.broker == leader }
         return slow.map { ReferenceLatencyReport(latency: $0.reference) }

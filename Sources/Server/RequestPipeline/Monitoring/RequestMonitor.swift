@@ -126,10 +126,9 @@ package final class RequestMonitor: Sendable {
         var failure = Failure(.api, "\(api)", origin: origin, cause: entry.code.name + detail)
         failure.host = PeerAddress.host(of: request.peer)
         failure.affectsApplications = affectsApplications
-        // For a failed Metadata request, also record the listener, so that the health check can see whether that
-        // listener still serves other clients. If it does, the failure does not count as an outage. The share of failed
-        // Metadata requests cannot show an outage: healthy clients rarely request metadata, so one failing client can
-        // send most of these requests.
+        // Record the listener of a failed Metadata request. The health check reports no outage if that listener still
+        // serves other clients. The failure rate of Metadata requests would be a misleading sign of an outage, because
+        // healthy clients rarely request metadata, and a single failing client can dominate the rate.
         if api == .metadata { failure.listener = request.listener }
         return failure
     }

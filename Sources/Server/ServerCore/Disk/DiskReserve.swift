@@ -65,11 +65,12 @@ public final class DiskReserve: Sendable {
     /// Called before reserved space is released, so that the owner can stop ordinary writes from using that space.
     private let releasing: @Sendable () -> Void
 
-    /// Computes the size of the reserve, but allocates no disk space yet. If the previous broker process has left its
-    /// reserve file in `directory`, this instance reuses that file.
+    /// Computes how much disk space to reserve for essential writes on a full disk, but does not allocate that space
+    /// yet. A file in `directory` holds the space. If the previous broker process has left that file behind, this
+    /// instance reuses it.
     ///
-    /// - Parameter tailBytesMax: The maximum total size of the batches that the directory's logs keep in memory before
-    ///   writing them. A second file reserves the disk space for writing these batches.
+    /// - Parameter tailBytesMax: The maximum total size of the unwritten batches that the directory's logs keep in
+    ///   memory. The disk space for these batches is reserved separately, in another file.
     public init(
         in directory: String, tailBytesMax: Int = 0, on fileSystem: any FileSystem,
         releasing: @escaping @Sendable () -> Void
@@ -171,8 +172,8 @@ public final class DiskReserve: Sendable {
     /// Releases some of the reserved disk space before the logs are opened, because opening a log writes files. Blocks
     /// on disk I/O.
     ///
-    /// The method releases at most a quarter of the reserve. It stops earlier if the disk already has as many free
-    /// bytes and free inodes as a quarter of the reserve contains.
+    /// The method releases the space in steps, up to a quarter of the reserve. It stops as soon as the disk's free
+    /// bytes and free inodes both reach a quarter of the reserved amounts.
     public func releaseForOpeningLogs() throws(FileError) {
         let (steps, directory) = (Self.stepCount / 4, PathName.parent(of: path))
         for _ in 0..<steps {

@@ -65,12 +65,11 @@ public final class SetAsideRegistry: Sendable {
     /// Requests a scan of the log directories, after an entry was completed or a log was renamed as a stray log.
     public func requestScan() { changes.add(1, ordering: .acquiringAndReleasing) }
 
-    /// Updates the scan status of a log directory's set-aside store, which keeps records that were removed from the
-    /// logs.
+    /// Records how up to date the last scan of a log directory's set-aside store is. That store keeps records that were
+    /// removed from the logs.
     ///
-    /// - Parameter changeCount: After a completed scan, the value that the property `changeCount` had when the scan
-    ///   began. A negative value marks the directory as not scanned yet. Nil marks the directory as needing no further
-    ///   scans.
+    /// - Parameter changeCount: The number of `requestScan` calls that had been made when the completed scan began.
+    ///   Pass -1 if the directory has not been scanned yet. Pass nil if the directory needs no more scans.
     public func recordScan(of directory: String, upTo changeCount: Int?) {
         scannedChanges.withLock { $0[directory] = changeCount }
     }
@@ -123,22 +122,23 @@ public final class SetAsideRegistry: Sendable {
             .sorted { $0.entry.id < $1.entry.id }
     }
 
-    /// A text summary for the health checks. It describes the set-aside store, which keeps records that were removed
-    /// from the logs (docs/design/replication.md).
+    /// A text summary for the health checks. It mainly describes the set-aside store, which keeps records that were
+    /// removed from the logs (docs/design/replication.md).
     ///
-    /// The summary has one line for each kind of data loss (`SetAsideImpact`) that occurs in the store. A line has four
-    /// tab-separated fields:
+    /// The summary groups the store's entries by their kind of data loss (`SetAsideImpact`). Each non-empty group gets
+    /// one line with four tab-separated fields:
     ///
-    /// 1. A label for the kind of loss.
-    /// 2. The number of the store's entries of this kind.
-    /// 3. The size of these entries in bytes.
+    /// 1. A label that names the kind of data loss.
+    /// 2. The number of entries.
+    /// 3. The total size of the entries in bytes.
     /// 4. Descriptions of the oldest entries, joined by `", "`. Each starts with the partition name and a space.
     ///
-    /// Lines with three further labels use the same format:
+    /// The summary can also have the following lines, which use the same four fields:
     ///
-    /// - `missing` and `corrupt` report damaged records that have not been repaired.
-    /// - `unconfirmed` reports that this broker deletes no data until an operator confirms a recovery of the controller
-    ///   quorum. Field 2 counts the log directories whose set-aside store has not been scanned yet.
+    /// - A line with the label `missing` or `corrupt` reports damaged records that have not been repaired.
+    /// - A line with the label `unconfirmed` means that this broker deletes no data until an operator confirms a
+    ///   recovery of the controller quorum. Field 2 counts the log directories whose set-aside store has not been
+    ///   scanned yet.
     public var summary: String {
         // Count the pending scans before reading the entries. In the opposite order, a scan could finish between the
         // two reads, and the summary would show an incomplete list of entries together with no pending scan.

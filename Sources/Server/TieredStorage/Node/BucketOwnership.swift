@@ -57,15 +57,16 @@ final class BucketOwnership: Sendable {
         }
     }
 
-    /// Returns the owner record of the bucket's key prefix if this broker is allowed to try to replace that record
-    /// automatically. Otherwise returns nil.
+    /// Returns the bucket's owner object if this broker is allowed to try to replace that object without an operator's
+    /// confirmation. Otherwise returns nil. The owner object names the cluster that owns the key prefix in the bucket.
     ///
-    /// The owner record is stored in the bucket, and names the cluster that owns the prefix. An automatic replacement
-    /// is allowed only if the record has the cluster ID and an ownership token of this broker's cluster. Although such
-    /// a record already names the right cluster, the broker has to replace it in two cases:
+    /// The broker has to replace an owner object that already names its own cluster in two cases:
     ///
-    /// - The record does not list this broker's address.
+    /// - The object does not list this broker's address.
     /// - The broker cannot prove that its cluster is the original cluster and not a clone.
+    ///
+    /// The replacement is allowed only if the object has this cluster's ID. If the object has a random token that
+    /// identifies the owner, this cluster's metadata must contain that token too.
     func claimableOwner(in context: ShardContext) -> BucketOwner? {
         guard context.takesOverAutomatically else { return nil }
         let owner: BucketOwner? = state.withLock {
@@ -115,13 +116,14 @@ final class BucketOwnership: Sendable {
         return next
     }
 
-    /// Checks that this broker's cluster owns its configured location in the bucket (the key prefix). An *owner object*
-    /// at that location names the owning cluster. `completion` runs on the loop of `context`, and receives nil if this
-    /// broker may change the bucket.
+    /// Checks that this broker's cluster owns its configured key prefix in the bucket. The method reads the *owner
+    /// object*, which is stored under the prefix and names the owning cluster.
     ///
     /// - Parameter mayClaim: True to create the owner object if it is missing, which makes this cluster the owner. If
-    ///   this cluster has uploaded segments before, the method first checks that it can find such segments at that
-    ///   location.
+    ///   this cluster has uploaded segments before, the method first checks that the prefix contains some of the
+    ///   uploaded segments.
+    /// - Parameter completion: Receives nil if this broker is allowed to change the bucket, and otherwise a failure. It
+    ///   runs on the shard's event loop.
     func confirm(
         mayClaim: Bool = true, in context: ShardContext, _ completion: @escaping Completion
     ) {

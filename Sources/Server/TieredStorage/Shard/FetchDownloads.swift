@@ -8,11 +8,11 @@ internal import Model
 /// would drop after each finished partition, and a fast consumer of many small partitions would stay at the initial
 /// limit.
 struct FinishedReads {
-    /// How long the bytes that were read from finished partitions raise the topic's limit for downloads from tiered
-    /// storage. Each call of `add` restarts this time.
+    /// The time after the last call of `add` at which the counted bytes expire.
     ///
-    /// The broker does not know which consumer has read the bytes, so it raises the limit for all consumers of the
-    /// topic. A short lifetime limits this side effect.
+    /// Until they expire, the bytes let consumers download more from tiered storage. The broker does not know which
+    /// consumer has read the bytes, so all consumers of the topic get the higher download limit. A short lifetime
+    /// limits this side effect.
     private static let lifetime = Duration.seconds(2)
 
     private var bytes = 0
@@ -52,11 +52,12 @@ final class FetchDownloads {
     /// True if at least one remote read of this fetch has returned records, or will be retried after a download or a
     /// delay.
     var isProgressing = false
-    /// The number of bytes that consumers have recently read from partitions whose remote records they have read to the
-    /// end. The bytes are counted per topic, and this value is the highest count among the topics of this fetch.
+    /// The number of bytes that consumers have recently read from finished partitions. A partition is finished once a
+    /// consumer has read its last remote record. The broker keeps one count per topic, and this value is the highest
+    /// count among the topics of this fetch.
     ///
-    /// This value raises the download limit of the fetch. A fast consumer of many small partitions reads only a few
-    /// bytes from each partition, so its limit would otherwise stay near `initialBudget`.
+    /// A higher value raises the download limit of the fetch. Without this value, a fast consumer of many small
+    /// partitions would finish each partition before the limit could grow much beyond `initialBudget`.
     var finishedBytes = 0
     private let initialBudget: Int
     private var deliveredBytes = 0

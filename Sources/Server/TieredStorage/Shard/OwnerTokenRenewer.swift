@@ -27,7 +27,9 @@ final class OwnerTokenRenewer {
         /// The offset that the broker had reached in the metadata log just before it added this ownership token to the
         /// cluster metadata.
         let offset: Offset
-        /// The ownership information that the bucket held for the key prefix when the broker issued `token`.
+        /// The contents of the bucket's owner object at the time when this renewal began. That object names the cluster
+        /// that owns the remote segments. The broker uses this value to detect that another broker has renewed the
+        /// token in the meantime.
         let owner: BucketOwner
     }
 
@@ -38,11 +40,11 @@ final class OwnerTokenRenewer {
 
     private let service: RemoteLogService
     private let context: ShardContext
-    /// The metadata offset of the most recent event that requires a new ownership token. There are two such events: the
-    /// startup of this broker, and a change of any topic's configs.
+    /// The metadata offset at which this broker started or a topic's configs last changed, whichever is later.
     ///
-    /// The ownership token is a random value in the bucket, with which the cluster proves that it owns its remote
-    /// segments. If the token was issued at a lower metadata offset than this value, the cluster must renew the token.
+    /// After each of these events, the cluster must renew its ownership token. The token is a random value with which
+    /// the cluster proves that it owns its key prefix in the bucket. A renewal is due if the current token was issued
+    /// before this offset.
     private var changeOffset: Offset?
     /// The new token that the next run of this task writes to the bucket, or nil if no renewal is in progress. The
     /// token proves that this cluster owns its key prefix in the bucket.
@@ -81,9 +83,9 @@ final class OwnerTokenRenewer {
         // do not create that object yet. The first upload creates it.
         ownership.confirm(mayClaim: !service.metadata.partitions.isEmpty, in: context) {
             [self] failure in
-            // `confirm` has just tried to read from the bucket which cluster owns the key prefix. Claim the prefix only
-            // if that read succeeded, because `ownership` otherwise holds an outdated owner. The failure
-            // `.foreignBucket` counts as a successful read.
+            // `confirm` has just tried to read from the bucket which cluster owns the key prefix. If that read failed,
+            // `ownership` may hold an outdated owner, so claim the prefix only after a successful read. The failure
+            // `.foreignBucket` means that the read succeeded and found that another cluster is the owner.
             if renewsToken, failure == nil || failure?.cause == .foreignBucket,
                 let owner = ownership.claimableOwner(in: context)
             {

@@ -19,11 +19,12 @@ extension TieredPartition {
     func applyLocalRetention() {
         guard let tiering = settingsForLocalRetention() else { return }
         do throws(LogError) {
-            // Durably mark the log as tiered before any segment is deleted. Without the mark, log recovery would
-            // advance the log start offset to the first local segment, although tiered storage still has older records.
+            // Before any local segment is deleted, durably record in the log's manifest that the log uses tiered
+            // storage. Otherwise, log recovery would advance the log start offset to the first local segment, although
+            // tiered storage still has older records.
             //
-            // With the mark, recovery relies on the stored log start offset. A marked log must therefore store its new
-            // log start offset whenever `retention.ms` or `retention.bytes` deletes local segments.
+            // For a tiered log, recovery takes the log start offset from the manifest. From now on, the log must
+            // therefore update the manifest whenever retention advances the log start offset.
             if partition.log.isOnDisk { try partition.log.markTiered() }
             // This call deletes nothing, because no segment is below offset zero. The call only rolls the active
             // segment if that segment has expired.

@@ -86,8 +86,8 @@ extension TieredPartition {
         }
     }
 
-    /// Adds the consumer's progress in this partition to `downloads`, which limits how many bytes a fetch downloads
-    /// from tiered storage in advance. The more bytes the consumer has already read, the higher that limit is.
+    /// Tells `downloads` how many bytes the consumer has already read from this partition's remote segments. The more
+    /// the consumer has read, the more bytes a fetch is allowed to download from tiered storage in advance.
     ///
     /// - Parameter offset: The offset at which the partition's next read starts.
     private func addReader(at offset: Offset, to downloads: FetchDownloads) {

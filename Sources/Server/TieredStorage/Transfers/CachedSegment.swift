@@ -52,9 +52,9 @@ struct CachedSegment {
     /// True if the current Fetch request has already waited for records without getting any
     /// (`RemoteReadRequest.hasWaited`).
     ///
-    /// When the cache is nearly full, a download can evict records that no consumer has read yet. Such a download is
-    /// allowed only if this value is true. Until then, the request may still get records from its other partitions
-    /// without evicting anything.
+    /// If the cache is nearly full, a download may have to evict records that no consumer has read yet. A request is
+    /// allowed to start such a download only after it has waited. The wait gives the request a chance to get records
+    /// from its other partitions instead.
     var hasWaited = true
     /// The number of bytes of the segment's records that this instance has started to download.
     private(set) var requestedBytes = 0
@@ -218,8 +218,10 @@ struct CachedSegment {
         if let interruption { throw interruption }
     }
 
-    /// Throws if the cache has too little free memory for a read. Before it throws, the method frees memory for other
-    /// partitions: it finds the cache entry in which the read starts, and drops that entry's bytes before `positions`.
+    /// Throws if the cache has too little free memory for a read.
+    ///
+    /// Before it throws, the method frees memory for other partitions. If the read starts in the middle of a cache
+    /// entry, the method discards the part of that entry that precedes the read.
     ///
     /// - Parameter needed: The compressed or encrypted chunks that the read requires.
     /// - Parameter positions: The byte range of the segment to read.

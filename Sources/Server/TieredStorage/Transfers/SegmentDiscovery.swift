@@ -157,9 +157,9 @@ final class SegmentDiscovery {
     private func indexUnknownSegments(of inventory: BucketInventory) {
         // Check first which cluster owns the bucket, because an unknown segment may belong to another cluster.
         service.ownership.confirm(mayClaim: false, in: context) { [self] failure in
-            // Stop looking for segments only if the ownership check has failed because the object store is unavailable
-            // or is throttling requests. Continue after every other result, even if the bucket has no owner or belongs
-            // to another cluster.
+            // `failure` is the result of checking which cluster owns the bucket. If the object store is unavailable or
+            // is throttling requests, stop here. In all other cases, go on to process the segments, even if the bucket
+            // has no owner or belongs to another cluster.
             guard failure?.cause != .store(.unavailable), failure?.cause != .store(.tooManyRequests)
             else { return finish(failure) }
             let list = list
@@ -197,12 +197,12 @@ final class SegmentDiscovery {
         }
     }
 
-    /// Checks that the segments in `candidates` belong to this cluster, adds them to the remote log metadata, and
+    /// Checks that the segments in `candidates` belong to this cluster, and adds them to the remote log metadata. Then
     /// continues with the segments in `remaining`.
     ///
-    /// Overlapping segments must be checked together, because neither segment is added if their records conflict. If
-    /// the first segment in `remaining` overlaps a candidate, this method processes that segment first, and leaves all
-    /// candidates for a later call.
+    /// If two segments overlap and their records conflict, neither segment is added. Overlapping segments must
+    /// therefore be checked together. If the first segment in `remaining` overlaps a candidate, this method postpones
+    /// the check, and first collects more candidates from `remaining`.
     private func indexCandidates(before remaining: ArraySlice<ListedSegment>) {
         if let next = remaining.first,
             candidates.contains(where: { $0.metadata.endOffset >= next.name.startOffset })

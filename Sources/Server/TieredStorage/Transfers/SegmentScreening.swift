@@ -51,9 +51,9 @@ final class SegmentScreening {
     func screen(
         _ segments: [RemoteSegmentMetadata], deleted: Set<UUID>, then: @escaping Completion
     ) {
-        // First compare the remote segments with the local log, to detect segments of another cluster. Skip the
-        // segments that do not overlap the local log. In particular, a segment that ends before the local log starts
-        // cannot harm that log: it can neither replace a local record nor make the replica discard its log.
+        // First compare the remote segments with the local log. Different records reveal a segment of another cluster.
+        // Only the segments that overlap the local log can be compared. It is safe to skip the older segments here,
+        // because the replica never replaces or discards local records on account of an older segment.
         let first = min(partition.log.logStartOffset, logEnd - 1)
         let reaching = segments.filter { $0.endOffset >= first && $0.startOffset < logEnd }
         compareWithLog(reaching[...]) { [self] failure in
@@ -75,10 +75,10 @@ final class SegmentScreening {
     func admits(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !rejected.contains(segment.id) else { return false }
         guard segment.endOffset >= logEnd, logEnd > .zero, !isLogEndConfirmed else { return true }
-        // `segment` extends beyond the local log. Normally, the log's last batch is compared with its copy in the
-        // bucket, to prove that the bucket's segments continue this log. Here the bucket has no such copy, for example
-        // because retention has deleted it. Accept `segment` without that proof, unless there is evidence that another
-        // cluster writes to the bucket.
+        // `segment` extends beyond the local log. The usual proof that such a segment belongs to this log is that the
+        // bucket contains the local log's last batch. Here the bucket lacks that batch, for example because retention
+        // has deleted it. Reject `segment` if there is evidence that another cluster writes to the bucket. Otherwise,
+        // accept it without the proof.
         let remote = remoteLog()
         let mayBeCopy = service.ownership.denial?.reason == .otherAddresses
         guard remote.list.hasForeignSegments || mayBeCopy && remote.part(at: logEnd - 1) == nil
@@ -107,11 +107,11 @@ final class SegmentScreening {
         else { return then(nil) }
         compareWithLog(segment, at: offset, orFail: then) { [self] isSame in
             guard isSame == false else { return then(nil) }
-            // The records in `segment` differ from the local log. Store the condition `otherRecords` for `segment` and
-            // for all later segments.
+            // The records in `segment` differ from the local log. In the remote log metadata, mark `segment` and all
+            // later segments as damaged (`otherRecords`).
             //
-            // Store the condition of `segment` last. If the write is interrupted, `segment` then still counts as
-            // undamaged, so the next attempt compares it again and repeats the write.
+            // Mark `segment` last. If the metadata write is interrupted, `segment` is then still unmarked, so the next
+            // attempt finds the difference again and marks all of the segments.
             let changes =
                 (later.filter { $0.endOffset > offset && $0.id != segment.id } + [segment]).map {
                     SegmentCondition.otherRecords.change(of: $0.id)

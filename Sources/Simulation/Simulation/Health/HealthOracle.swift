@@ -98,9 +98,9 @@ final class HealthOracle {
                     $0.isOf(.quorumMajority, .voterReplaced, .voterBehind)
                 }
         case .missingRecords(let partition):
-            // The partition has lost records, but the health checks cannot detect the loss until the broker that had
-            // these records is back. Accept any other problem that the checks report for this partition. A report that
-            // merely says that writes or reads fail is not enough.
+            // The partition has lost records. The health checks cannot detect this loss until the broker that had the
+            // records is back. So the report does not have to name the loss. It only has to list some problem of this
+            // partition, other than failing writes or failing reads.
             return report.problems.contains {
                 $0.partitions.contains(partition) && !$0.isOf(.writesFailing, .readsFailing)
             }
@@ -273,11 +273,15 @@ extension HealthOracle: SwarmPart {
     /// If a client has made no progress for this long, `HealthOracle` assumes that an outage may have started.
     private static let stallMin = Duration.seconds(2)
 
-    /// Injects the fault `lastingOutage`, which prolongs the active faults by letting simulated time pass. Returns true
-    /// if `HealthOracle` confirms an outage during that time.
+    /// Injects the fault `lastingOutage`: advances the simulated time while the current faults stay active. Returns
+    /// true if `HealthOracle` confirms an outage during that time.
     ///
-    /// The method stops waiting when an outage is confirmed, after about `outageMax`, or when there is no sign of an
-    /// outage. A client that makes no progress is an example of such a sign.
+    /// The method stops advancing the time in any of these cases:
+    ///
+    /// - An outage is confirmed.
+    /// - About `outageMax` has passed.
+    /// - An outage is unlikely, because the clients are making progress and the quorum is not close to losing its
+    ///   majority.
     func inject(_ fault: Fault) -> Bool {
         guard fault == .lastingOutage, confirmedCount == 0 else { return false }
         cluster.time.advance(Self.stallMin + Self.interval)

@@ -44,9 +44,9 @@ final class Application: @unchecked Sendable {
         bank = BankApplication(in: cluster, pauseMax: 1_500)
         (bank.transferCount, bank.auditsSlowly) = (nextNumber, true)
         bank.hasLongTransfers = true
-        // Shift the numbers of the transactional IDs by one at each start of the application, for example from 0...2 to
-        // 1...3. Each restart thus retires one ID. Later records with the same ID could hide the loss of a transaction,
-        // but the loss of a retired ID's last transaction stays detectable.
+        // Shift the numbers in the transactional IDs by one at each start of the application, for example from 0...2 to
+        // 1...3. After each restart, one ID is thus never used again. This lets the simulation detect the loss of that
+        // ID's last transaction. If the ID were reused, its newer records could hide the loss.
         bank.firstTeller = generation
         bank.start()
         host.runtime.loop.post { [self] in

@@ -39,11 +39,12 @@ final class BucketAttachment {
 
     deinit { cluster.end() }
 
-    /// Starts a new cluster, recreates the topics of the `original` cluster from the bucket, and reads the topics with
-    /// `read_committed`. If the new cluster violates an invariant, this method reports the violation to the invariant
+    /// Starts a new cluster, and recreates the topics of the `original` cluster from the tiered storage bucket. Then
+    /// reads these topics with `read_committed`. Invariant violations in the new cluster are reported to the invariant
     /// checker of `original`.
     ///
-    /// - Returns: The consumed records, but only those that at least one replica in `original` has deleted locally.
+    /// - Returns: The consumed records at the offsets that the bucket must contain. These are the offsets that a
+    ///   replica in `original` has already deleted from its local log.
     func attachAndRead(_ workloads: [Workload]) -> [TopicPartition: [(
         offset: Offset, text: String
     )]] {

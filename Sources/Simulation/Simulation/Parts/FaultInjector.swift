@@ -172,9 +172,8 @@ final class FaultInjector {
     @discardableResult
     func injectDiskFault(_ fault: Fault, of node: SimulatedNode) -> Bool {
         if fault == .ignoredSync {
-            // Make a disk ignore fsync only if its node is running. From then on, the invariant checker no longer reads
-            // the node's write-ahead journal. A stopped node may have records that exist only in that journal, and the
-            // checker would miss them.
+            // Make a disk ignore fsync only if its node is running, and only if no node has already lost data
+            // (`replaced`).
             guard replaced == nil, node.isRunning else { return false }
             nodesIgnoringFsync.insert(node.id)
             // Cancel any scheduled power loss, which could otherwise trigger after the disk starts ignoring fsync.
@@ -255,9 +254,9 @@ final class FaultInjector {
             cluster.randomInt(0...corruptiblePartitions.count - 1)]
         var batches = cluster.checker.repairableBatches(topicPartition, on: node.id)
         if inHeader {
-            // Do not corrupt the batches that hold the last few committed offsets. A flipped bit could raise such a
-            // batch's base offset above the end of the committed records (`end`). The invariant checker would then
-            // mistake the old batch for a newly committed batch.
+            // Do not corrupt the batches within 8 offsets of the end of the committed records (`end`). The bit flip
+            // below can raise a base offset by up to 4, which could move such a batch beyond `end`. The invariant
+            // checker would then mistake the old batch for a newly committed batch.
             let end = cluster.checker.committedEnd(of: topicPartition)
             // Do not corrupt the segment that contains the end of the committed records. The checker stops parsing a
             // segment at a corrupt base offset, so it would miss the batches that are later committed in that segment.

@@ -60,10 +60,11 @@ struct LeaderRotation {
                 "a read_committed consumer of \(workload.topic) stalls"
             ) { reader.hasReachedCommittedEnd(cluster.checker) }
             guard hasReachedEnd else { return false }
+            // Save the records that the consumer has read, for a later comparison between the leaders.
+            //
             // Skip a partition once it has had an outdated leader, which is a replica that missed a compaction and is
             // still rebuilding its log. As in Apache Kafka, such a leader is allowed to return deleted keys and aborted
-            // records (decision 0350). This check can itself elect an outdated leader when it rotates the leadership.
-            // The records that were read before that election are still compared.
+            // records (decision 0350). Records that were saved before the election of that leader are still compared.
             for partition in workload.partitions
             where !cluster.checker.hadOutdatedLeader(in: partition) {
                 views[partition, default: []].append(

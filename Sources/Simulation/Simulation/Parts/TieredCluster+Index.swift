@@ -69,9 +69,9 @@ extension TieredCluster {
             }
             append(changes, of: partition.topic, key, using: admin)
         }
-        // The loop above has restored no metadata for the segments that the leader still has locally. Wait until the
-        // leader has uploaded these segments again. A follower that has already deleted its local copies of the
-        // segments needs the uploaded copies.
+        // Some remote segments still have no metadata, because the leader has their records locally and will upload
+        // them again. Wait for these uploads. A follower may already have deleted its local copies of the records, and
+        // then depends on the uploaded segments.
         cluster.wait(2_000...3_000)
     }
 

@@ -1,14 +1,15 @@
 internal import Model
 internal import SimulatedIO
 
-/// The unclean election scenario of a randomized (swarm) simulation. The scenario makes a follower the leader while the
-/// follower's log is incomplete. The follower is either still catching up, or is copying the leader's log again because
-/// the leader has compacted records that the follower had not fetched (decision 0350).
+/// The unclean election scenario of a randomized (swarm) simulation. The scenario elects a follower whose log is
+/// incomplete. That follower is either still catching up, or is rebuilding its log from the leader's compacted log
+/// (decision 0350).
 ///
-/// This scenario checks that the other replicas keep the records that the new leader lacks. The simulation's
-/// replication invariants separately check that the new leader loses none of the records that it had.
+/// The scenario checks that the other replicas keep the records that the new leader lacks. The simulation's replication
+/// invariants separately check that the new leader keeps its own records.
 ///
-/// The election loses acknowledged records, so the scenario's topic is not among the run's `workloads`.
+/// The simulation expects the topics in `workloads` to lose no acknowledged records. An unclean election does lose such
+/// records, so the scenario does not list its topic there.
 final class UncleanElections: SwarmPart {
     private static let throttle = "replica.alter.log.dirs.io.max.bytes.per.second"
     private static let retentionBytes = 2_048

@@ -56,9 +56,9 @@ extension MetadataDraft {
         guard var state = image.mirroredTopic(id)?.state, state.phase != .stopped,
             image.deletedTopic(id) != nil
         else { return removeState(resource) }
-        // The topics of a mirror share one timestamp (`cutTime`), which says when their failover offsets were last
-        // computed. The mirror will keep advancing that timestamp, but will no longer compute offsets for the deleted
-        // topic. So store the timestamp's current value in the topic's own state.
+        // A mirror regularly computes the offsets at which a failover would truncate its topics' logs. It stores the
+        // time of these offsets once for all topics (`cutTime`). The deleted topic gets no new offsets, but the shared
+        // time keeps advancing. So save the current value of `cutTime` in the topic's own state.
         //
         // Also take the topic out of a planned failover that is in progress.
         if state.isInCut {

@@ -64,9 +64,10 @@ public struct ReplicaLogEnd: Hashable, Sendable {
         guard isLonger(than: other) else { return false }
         let common = commonEnd(with: other)
         if highWatermark > common ?? other.endOffset { return true }
-        // If old records have been deleted, the two logs may have no offset in common, so they cannot be compared. In
-        // that case, accept this log if it has records from the partition's most recent leader. This log then matches
-        // that leader's log, so it cannot conflict with committed records.
+        // This replica's log cannot be compared with the log of `other` if the two logs have no offset in common. That
+        // can happen after old records were deleted. In that case, it is enough that this replica has records from the
+        // partition's most recent leader. A log with such records matches that leader's log, so it cannot conflict with
+        // committed records.
         let hasNoOverlap = max(startOffset, other.startOffset) >= other.endOffset
         let containsOther =
             other.endOffset == .zero || common == other.endOffset
@@ -74,13 +75,14 @@ public struct ReplicaLogEnd: Hashable, Sendable {
         return containsOther && !mayHaveMissedDeletion(appliedBy: other)
     }
 
-    /// Returns true if this log may have missed a DeleteRecords request that `other` has applied. A replica that is not
-    /// eligible to become the leader can miss such a request, because DeleteRecords does not wait for it.
+    /// Returns true if this log may have missed a DeleteRecords request that `other` has applied. DeleteRecords does
+    /// not wait for replicas that are ineligible to become the leader, so these replicas can miss the request.
     ///
-    /// The method suspects a missed request if this log starts at a lower offset than `other`. The suspicion can be
-    /// wrong, because each replica also applies retention independently. A wrong suspicion must not cost committed
-    /// records. So the method returns false if this log has records from the partition's most recent leader, which may
-    /// be committed.
+    /// The sign of a missed request is that this log starts at a lower offset than `other`. However, retention can have
+    /// the same effect, because each replica applies retention independently.
+    ///
+    /// The result is always false if this log has records from the partition's most recent leader. These records may be
+    /// committed. A wrong result of true would prevent this replica's election, and the records would be lost.
     private func mayHaveMissedDeletion(appliedBy other: ReplicaLogEnd) -> Bool {
         startOffset < other.startOffset && !hasRecordsOfLastLeader
     }

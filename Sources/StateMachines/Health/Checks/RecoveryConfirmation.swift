@@ -4,8 +4,8 @@ package import Model
 /// (docs/design/quorum.md):
 ///
 /// - The brokers that are waiting for the confirmation.
-/// - The committed records that these brokers no longer serve. The brokers have removed the records from their
-///   partition logs, but keep a copy on disk.
+/// - The committed records that these brokers have moved out of their partition logs. These records are still on disk,
+///   but consumers cannot read them.
 package struct RecoveryConfirmation: Sendable {
     /// The brokers that are waiting for the operator to confirm the recovery of the metadata quorum. These brokers
     /// delete no records until then.

@@ -51,8 +51,11 @@ package struct LogGrowth: Hashable, Sendable {
         retained += other.retained
     }
 
-    /// Returns `capacity`, but removes its prediction of a full disk (`timeLeft`) if retention will prevent the disk
-    /// from filling up. This check assumes that retention limits only the logs, and that all other files keep growing.
+    /// Corrects a forecast of disk usage for the effect of log retention. If retention will keep the disk from filling
+    /// up, the method returns `capacity` without its predicted time until the disk is full (`timeLeft`). Otherwise it
+    /// returns `capacity` unchanged.
+    ///
+    /// The method assumes that files other than the logs keep growing at their current rate.
     package func applied(to capacity: Capacity) -> Capacity {
         guard let timeLeft = capacity.timeLeft, timeLeft > .zero, retained < appended else {
             return capacity

@@ -86,9 +86,8 @@ extension MirrorHealthData.Topic {
         // The lag is unknown if the source cluster is unreachable, because the last known end offsets of the source
         // partitions may be outdated.
         lag = isSourceReachable ? topic.partitions.map(\.lag).total : nil
-        // A negative `lagMs` means that the partition is not being copied. In that case, use `cutAge` as an estimate of
-        // the lag. `cutAge` is the age of the mirror's latest failover point, at which the partition was still up to
-        // date with the source cluster.
+        // A negative `lagMs` means that the mirror is not copying the partition. In that case, estimate the lag with
+        // `cutAge`, which is the age of the data that a failover would keep.
         lagTime = topic.partitions.compactMap { partition -> Duration? in
             partition.lagMs < 0 ? cutAge : .milliseconds(partition.lagMs)
         }.max()

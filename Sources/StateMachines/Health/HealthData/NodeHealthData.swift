@@ -189,12 +189,11 @@ package struct FailingService: Hashable, Sendable {
     package let cause: String
 }
 
-/// A summary of one category of data problems on a node (docs/design/replication.md). Examples of categories are lost
-/// records, corrupt records, and *set-aside* records, which the node has removed from a partition log but still keeps
-/// on disk.
+/// A summary of one category of data problems on a node (docs/design/replication.md). `impact` names the category, and
+/// `entries` is the number of incidents in that category. A node reports one summary for each category.
 ///
-/// `impact` names the category, and `entries` counts its incidents. The node's report has one such line for each
-/// category.
+/// Examples of categories are lost records, corrupt records, and records that the node has removed from a partition log
+/// but still keeps on disk (*set-aside* records).
 package struct SetAsideSummary: Hashable, Sendable {
     /// The category of the incidents that this summary counts:
     ///
@@ -237,10 +236,10 @@ package struct SetAsideSummary: Hashable, Sendable {
         }
     }
 
-    /// True if this line of the broker's report says that the broker deletes no records until the operator confirms a
-    /// quorum recovery (docs/design/quorum.md).
+    /// True if this summary reports that the broker is blocked from deleting records. The block starts with a recovery
+    /// of the metadata quorum, and lasts until an operator confirms the recovery (docs/design/quorum.md).
     ///
-    /// If the value is true, `entries` does not count incidents. Instead, it counts the log directories that the broker
-    /// has not scanned yet.
+    /// In such a summary, `entries` is the number of log directories that the broker has not yet searched for lost or
+    /// removed records.
     var reportsDeletionHold: Bool { impact == "unconfirmed" }
 }

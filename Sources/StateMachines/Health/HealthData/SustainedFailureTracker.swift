@@ -53,8 +53,9 @@ package struct SustainedFailureTracker: Sendable {
         var count = 0
         var hosts: Set<String> = []
         var share: RecentShare
-        /// The number of failed requests that `recordRequests` still has to subtract from the total request count. The
-        /// subtraction gives the number of successful requests.
+        /// The number of failed requests that `record` has seen, but `recordRequests` has not seen yet.
+        /// `recordRequests` receives a count of all requests, and subtracts this number to get the count of successful
+        /// requests.
         var uncountedRequests = 0
     }
 

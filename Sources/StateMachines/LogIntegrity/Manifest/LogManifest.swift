@@ -50,9 +50,9 @@ public struct LogManifest: Hashable, Sendable {
     /// Records in the manifest that the log is synced up to the end of `last`. This position can be lower than the
     /// previously recorded position.
     ///
-    /// The manifest lists the synced batches as spans, which are runs of consecutive batches. This method adds the new
-    /// spans to the head of the manifest file, which has a fixed size. If they do not all fit, the newest spans stay
-    /// unlisted. A later rewrite of the file's body, which holds the older spans, makes room for them.
+    /// The manifest lists the synced batches as spans, which are runs of consecutive batches. The file's body has the
+    /// older spans, and its fixed-size head has the newer spans. This method adds spans to the head. If the head is
+    /// full, the newest spans are left out until a rewrite of the body makes room in the head.
     ///
     /// - Parameter earlier: Returns the log's spans that end after the given point and before the end of `last`.
     public mutating func claim(upTo last: LogSpan, earlier: (_ after: LogPoint?) -> [LogSpan]) {

@@ -176,13 +176,14 @@ public struct SegmentSpans: Hashable, Sendable {
         all.append(LogSpan(kind, end: point))
     }
 
-    /// Truncates this list of spans at `point`. Each span describes a sequence of adjacent batches. A span also stores
-    /// a hash of its aborted transactions, which the caller must recompute afterwards with `setAborted`.
+    /// Truncates this list of spans at `point`. A span describes a sequence of adjacent batches. Afterwards, the caller
+    /// must call `setAborted` to recompute each span's hash of its aborted transactions.
     ///
-    /// - Parameter removedDigest: Used only if `point` lies inside a span that has offset gaps. Such a span stores the
-    ///   sum of its batches' hashes (`LogSpan.digest(of:)`). Pass the sum for the batches that the truncation removes
-    ///   from the span, so that this method can subtract it. If the value is nil, the shortened span becomes
-    ///   `unverified`.
+    /// If `point` lies inside a span, this method shortens that span. A span with offset gaps stores a digest, which is
+    /// the sum of its batches' hashes (`LogSpan.digest(of:)`). This method subtracts `removedDigest` from that digest.
+    ///
+    /// - Parameter removedDigest: The sum of the hashes of the batches that are removed from the shortened span. If the
+    ///   value is nil and the span has a digest, the span becomes `unverified`.
     public mutating func truncate(to point: LogPoint, removedDigest: UInt64?) {
         guard let span = span(at: point.position) else { return }
         all.removeSubrange(index(at: point.position)...)

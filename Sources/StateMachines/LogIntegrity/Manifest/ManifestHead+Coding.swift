@@ -94,9 +94,9 @@ extension ManifestHead.BodyReference {
 
     /// Encodes `spans` as the body of a log's manifest file. Each span describes a sequence of adjacent record batches.
     ///
-    /// - Returns: The encoded bytes, and a `BodyReference` that describes them. The reference holds the checksum and
-    ///   the number of spans, and marks all spans as valid (`claimed`). It does not hold the body's position in the
-    ///   file yet.
+    /// - Returns: The encoded bytes, and a `BodyReference` with their checksum and the number of spans. The reference's
+    ///   range of valid spans (`claimed`) covers all spans. The caller must still set the reference's `position`, which
+    ///   locates the body in the file.
     public static func encode(_ spans: [LogSpan]) -> (reference: Self, bytes: SharedBytes) {
         var writer = ByteWriter(capacity: spans.count * LogSpan.encodedSize)
         for span in spans { span.encode(to: &writer) }

@@ -97,9 +97,10 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// Returns the most serious reason to replace this log with a copy of the leader's log (a rebuild), or nil if the
     /// log needs no rebuild.
     ///
-    /// - Parameter isCompacted: True if the topic is compacted. A follower that fetches records with an offset gap may
-    ///   have missed tombstones that the leader has compacted away. This is a reason for a rebuild only in a compacted
-    ///   topic. In any other topic, the gap may mean that the leader has lost records.
+    /// - Parameter isCompacted: True if the topic is compacted. This decides whether an offset gap in the fetched
+    ///   records causes a rebuild. In a compacted topic it does, because the follower may have missed tombstones that
+    ///   the leader has compacted away. In any other topic it does not, because the gap may mean that the leader has
+    ///   lost records.
     public func rebuildCause(isCompacted: Bool) -> RebuildCause? {
         if isRepairedByRebuild, !damagedRanges.isEmpty || !corruptRanges.isEmpty { return .damage }
         if loss?.unreliableOffset != nil { return .unreliableRecords }

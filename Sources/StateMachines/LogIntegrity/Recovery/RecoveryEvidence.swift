@@ -21,9 +21,8 @@ public struct RecoveryEvidence: Sendable {
         /// Recovery leaves all damage in place, even corrupt batches at the end of the log, because no other replica
         /// can supply these batches.
         case keepAll
-        /// Recovery truncates the log at the first corrupt batch above the recovery point. The truncation makes this
-        /// log shorter than the log of an intact replica. A leader election prefers the longer log, and so chooses the
-        /// intact replica.
+        /// Recovery truncates the log at the first corrupt batch above the recovery point. The damaged replica then has
+        /// a shorter log than an intact replica. A leader election prefers the longest log, so the intact replica wins.
         case endAtCorruption
         /// Recovery truncates the log at the first damaged batch or at the first offset gap, whichever comes first.
         /// Raft requires this behavior.
@@ -77,8 +76,8 @@ public struct SegmentExamination: Hashable, Sendable {
     public let isTrusted: Bool
     /// The offset from which recovery must read and verify the segment's batches.
     public let scanStart: Offset
-    /// The limit for offset gaps between batches that the log's manifest file does not list. When recovery finds a gap
-    /// before such a batch, it accepts the gap only if the batch ends at or below this offset.
+    /// The offset up to which log recovery accepts offset gaps that the log's manifest file does not confirm. Recovery
+    /// accepts such a gap only if the batch after the gap ends at or below this offset.
     public let gapEnd: Offset
     /// The offset below which all batches of the log are known to have been synced to disk. Batches at higher offsets
     /// may exist only in the page cache. Recovery writes these batches again, with the same bytes at the same file

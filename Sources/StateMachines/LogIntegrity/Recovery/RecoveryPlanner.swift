@@ -67,9 +67,9 @@ public struct RecoveryPlanner: Sendable {
         if let end = head?.syncedPoint, end == LogPoint(startOf: end.segment),
             !files.contains(where: { $0.base == end.segment })
         {
-            // Do not add the empty segment if an interrupted compaction has merged it into an earlier segment. Such a
-            // merge is possible only if later segments exist. The manifest has limited space, so its last segment is
-            // not always the log's last segment.
+            // The manifest has limited space, so the log can have later segments that the manifest does not list. If
+            // later segments exist, an interrupted compaction may have merged the empty segment into an earlier
+            // segment. Do not add the empty segment if it was merged.
             let index = files.count { $0.base < end.segment }
             let wasMerged = index < files.count && head?.swapRange?.contains(end.segment) == true
             if !wasMerged { files.insert((end.segment, nil), at: index) }
@@ -196,8 +196,9 @@ public struct RecoveryPlanner: Sendable {
     private func doubts(about plan: RecoveryPlan) -> [RecoveryBranch] {
         guard let head else {
             // The log has no manifest file, so recovery takes the log start offset from the checkpoint file. After an
-            // unclean shutdown, that offset may be outdated, and recovery cannot rely on it to detect missing records.
-            // Suspect a loss in that case if the log used to have a manifest.
+            // unclean shutdown, that offset may be outdated, and cannot show whether records are missing. Suspect data
+            // loss if the manifest was lost, and either the shutdown was unclean or recovery could not confirm some
+            // offsets.
             let isSuspect = !evidence.wasCleanShutdown || plan.unconfirmedOffsets != nil
             return evidence.isManifestLost && isSuspect ? [.manifestLost] : []
         }

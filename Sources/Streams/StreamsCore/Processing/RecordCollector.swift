@@ -7,9 +7,9 @@ package struct InputRecord: Hashable, Sendable {
     package var timestamp: Int64
     package var key: [UInt8]?
     package var value: [UInt8]?
-    // The Swift compiler specializes this module's generic code only if the module has no `package import`
-    // (docs/design/streams.md). This file therefore uses a `public import` for `RecordHeader`. The attribute
-    // `@usableFromInline` is here to make that public import necessary.
+    // This file must import `RecordHeader` with `public import`. A `package import` would stop the compiler from
+    // specializing this module's generic code (docs/design/streams.md). Without `@usableFromInline`, the compiler would
+    // warn that the import does not need to be public.
     @usableFromInline package var headers: [RecordHeader]
 
     package init(

@@ -19,12 +19,11 @@ struct ForeignSegments {
     let client: ClientConfiguration
     let host: ToolContext
 
-    /// Makes this cluster ignore segments that were uploaded by the cluster that previously owned the bucket. The
-    /// method gives these segments the status `foreign` in the remote log metadata. The previous owner must already be
-    /// fenced.
+    /// Makes this cluster ignore segments that the bucket's previous owner has uploaded, by marking them as `foreign`
+    /// in the remote log metadata. The previous owner must already be fenced.
     ///
-    /// A segment is marked only if the metadata does not list it yet, and if a leader in this cluster could mistake the
-    /// segment for an upload of its own local records.
+    /// The method considers only the segments that the metadata does not list yet. It marks such a segment if a leader
+    /// in this cluster could wrongly assume that the segment is a copy of the leader's local records.
     func record() async throws(ToolFailure) {
         let topics = try await requireSuccess(await admin.listTopics())
         guard topics.contains(where: { $0.name == RemoteLogMetadataTopic.name }) else { return }
@@ -65,8 +64,9 @@ struct ForeignSegments {
                     + "\(topic.name), and run the command again when the partition is available.")
         }
         // `unknown` holds the segments that are in the bucket but not in this cluster's remote log metadata. Select the
-        // segments that this cluster could mistake for uploads of its own local records. That mistake is possible only
-        // if a segment reaches both the first offset and the first leader epoch of the local log.
+        // segments that this cluster could mistake for uploads of its own local records. A segment cannot be mistaken
+        // if it ends before the local log starts, or if its last leader epoch is older than the local log's first
+        // epoch.
         let foreign = unknown.filter {
             $0.endOffset >= localStart.offset && $0.lastEpoch >= localStart.leaderEpoch
                 && boundary?.excludes($0, of: number, localStart: localStart.offset) != true

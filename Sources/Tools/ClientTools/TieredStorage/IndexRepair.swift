@@ -30,12 +30,12 @@ struct IndexRepair {
         return inventory.segments.filter { !indexed.contains($0.name.segmentID) }
     }
 
-    /// Selects the segments that the repair adds to the remote log metadata. The choice depends on whether the bucket
-    /// has a deletion marker for the segment:
+    /// Selects the segments that the repair adds to the remote log metadata. Two kinds of segment are selected:
     ///
-    /// - A segment without a marker is added if it overlaps a gap. Outside the gaps, the segment is not needed, because
-    ///   its records are in the leader's local log or below the log start offset.
-    /// - A segment with a marker is added if it overlaps no gap, so that the brokers finish deleting the segment.
+    /// - A segment that overlaps one of the `gaps` and is not marked as deleted. The repair needs no segments outside
+    ///   the gaps, because those offsets are in the leader's local log or below the log start offset.
+    /// - A segment that is marked as deleted in the bucket and overlaps no gap. Once the metadata lists this segment,
+    ///   the brokers finish deleting it.
     ///
     /// - Parameter unindexed: The segments that are in the bucket but not in the metadata.
     /// - Parameter gaps: The offset ranges that the metadata lacks.

@@ -125,14 +125,15 @@ package enum TieredStorageCommand: Tool {
             return inventory
         }
 
-        /// Reads the segment manifests of the topics that the user has selected. The result omits segments that
-        /// conflict. Two segments conflict if they have different records at the same offset and leader epoch.
+        /// Reads the manifests of `segments` from the bucket, and returns the segments of the topics that the user has
+        /// selected. Conflicting segments are left out of the result. Two segments conflict if they have different
+        /// records at the same offset and leader epoch.
         ///
         /// - Parameters:
-        ///   - areDeleted: True to look for conflicts among the segments that are marked as deleted. False to look for
-        ///     conflicts among the segments that are not marked as deleted.
-        ///   - catalog: The remote log metadata. If a conflicting segment is listed in this metadata, that segment is
-        ///     kept.
+        ///   - areDeleted: Selects which segments are checked for conflicts: the segments that are marked as deleted
+        ///     (true), or the other segments (false).
+        ///   - catalog: The remote log metadata. A segment that this metadata lists stays in the result despite a
+        ///     conflict.
         private func readSelectedTopics(
             of segments: [ListedSegment], areDeleted: Bool = false,
             catalog: RemoteLogCatalog = RemoteLogCatalog()

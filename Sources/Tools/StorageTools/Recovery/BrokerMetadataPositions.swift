@@ -22,11 +22,12 @@ struct BrokerMetadataPositions {
 
     mutating func recordFailure(of broker: BrokerID, cause: String) { failures[broker] = cause }
 
-    /// Returns the brokers whose metadata is newer than `end`. The broker with the newest metadata comes first.
+    /// Returns the brokers whose metadata has a higher offset or a higher epoch than `end`. The broker with the highest
+    /// offset comes first.
     ///
-    /// A broker with a later epoch than `end` counts as newer even if its offset is lower. Brokers apply only committed
-    /// records, so a later leader must have committed other records at that offset. The records from there up to `end`
-    /// were never committed.
+    /// A higher epoch counts even with a lower offset. For example, `end` is offset 100 in epoch 5, and a broker is at
+    /// offset 90 in epoch 6. Brokers apply only committed records, so the records of epoch 6 on this broker are
+    /// committed. The log that ends at `end` lacks these records.
     ///
     /// - Parameter end: The end of the metadata log from which the quorum is being recovered.
     func newer(than end: OffsetAndEpoch) -> [(broker: BrokerID, end: OffsetAndEpoch)] {

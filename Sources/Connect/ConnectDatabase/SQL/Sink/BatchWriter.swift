@@ -65,9 +65,9 @@ struct BatchWriter {
                     index, ConnectError(.failed, message(for: cause, at: index), remedy: remedy)
                 )
             }
-            // `hasControlRecord` has written a later record as a test, and has rolled that write back. The table
-            // accepted the later record, so the fault is probably in the rejected record. However, someone may have
-            // fixed the table just before the test, so try to write the rejected record once more.
+            // The table has just accepted a later record in a trial write, which `hasControlRecord` rolled back. So the
+            // table works now, and the record at `index` is probably invalid. Retry that record once before skipping
+            // it, because someone may have fixed the table between the rejection and the trial write.
             guard let repeated = try rejection(of: index..<index + 1) else { return nil }
             cause = repeated
             try checkMayBelongToRecord(cause, at: index)

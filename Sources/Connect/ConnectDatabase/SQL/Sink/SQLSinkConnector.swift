@@ -106,10 +106,11 @@ final class SQLSinkTask: SinkTask {
 
     /// Writes the records that the previous call has deferred, followed by `records`.
     ///
-    /// A table can reject a record because the record is invalid, or because the table itself has a problem. The sink
-    /// can blame the record only after the table has accepted a later record. If the table accepts no later record,
-    /// this method defers the rejected record and all following records to the next call. If the same happens to a
-    /// record that was already deferred, the method throws.
+    /// When a table rejects a record, either the record is invalid or the table is rejecting all records. If the table
+    /// accepts a later record, the sink concludes that the rejected record is invalid. Otherwise the cause is unknown,
+    /// and this method defers the rejected record and all following records to the next call.
+    ///
+    /// - Throws: The database's error, if a record would have to be deferred for a second time.
     private func write(_ records: [SinkRecord], with writer: TableWriter) throws {
         let all = deferred + records
         var batch = BatchWriter(all, writer: writer, reporter: context.errantRecordReporter)

@@ -53,10 +53,10 @@ final class PartitionWriter {
         /// Adds a record to the count that the sink compares with `flush.size`. `schema` is the schema with which the
         /// sink writes the record.
         ///
-        /// A schema change affects the count. Suppose that the batch starts with records of schema A:
-        /// - When schema B first appears, the count restarts, so that the S3 objects for B can reach `flush.size`
-        ///   records.
-        /// - If schema A then appears again, the restart is undone, and all records of the batch count.
+        /// A schema change affects which records count. For example:
+        /// - After records with the schemas A, A, B, only the last record counts. The count starts again at a new
+        ///   schema, so that the S3 objects for B can reach `flush.size` records.
+        /// - After records with the schemas A, A, B, A, all four records count, because an earlier schema has returned.
         func count(_ record: SinkRecord, storedWith schema: Schema?) {
             let isLatest = schemas.last == .some(record.record.value.schema)
             if !isLatest, schemas.contains(schema) {

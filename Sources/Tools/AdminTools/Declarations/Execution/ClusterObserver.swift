@@ -68,9 +68,9 @@ struct ClusterObserver {
                 cluster.topics[topic]?.replicaCounts[index] = move.target.count
             }
         } catch .rejected(.clusterAuthorizationFailed, _) {
-            // The client lacks the permission to list reassignments, so the replica count of a partition that is being
-            // reassigned can stay too high. The wrong count is harmless, because this client also lacks the permission
-            // to change a replication factor.
+            // The client is not authorized to list reassignments. Keep the uncorrected replica counts, which include
+            // both the old and the new replicas of a partition that is being reassigned. A count that is too high does
+            // no harm, because this client is not authorized to change a replication factor either.
         } catch {
             throw ToolFailure(error)
         }
