@@ -8,12 +8,18 @@ package typealias FailureObserver =
 
 /// The output shared by a node's loggers. It adds timestamps, applies rate limits and passes lines to the sink.
 final class LogOutput: Sendable {
+    /// A wrapper that keeps the closure from being the direct value of a `Mutex`. Swift would wrap such a closure in two
+    /// more thunks on every `withLock`, until a call of the closure overflows the stack.
+    private struct StoredObserver {
+        let call: FailureObserver
+    }
+
     private let clock: @Sendable () -> Timestamp
     private let sink: @Sendable (String) -> Void
     private let format: LogFormat
     private let limiter = LogRateLimiter()
     private let summaries = Mutex(PartitionEventSummaries())
-    private let failureObserver = Mutex<FailureObserver?>(nil)
+    private let failureObserver = Mutex<StoredObserver?>(nil)
 
     init(
         format: LogFormat, clock: @escaping @Sendable () -> Timestamp,
@@ -25,12 +31,14 @@ final class LogOutput: Sendable {
     }
 
     func setFailureObserver(_ observer: @escaping FailureObserver) {
-        failureObserver.withLock { $0 = observer }
+        failureObserver.withLock { $0 = StoredObserver(call: observer) }
     }
 
     func reportFailure(_ level: LogLevel, _ event: String, _ fields: () -> LogFields) {
         guard let observer = failureObserver.withLock({ $0 }) else { return }
-        observer(level, event) { Dictionary(fields().pairs.map { ($0.key, $0.value) }) { $1 } }
+        observer.call(level, event) {
+            Dictionary(fields().pairs.map { ($0.key, $0.value) }) { $1 }
+        }
     }
 
     func reportSuppressed() {
