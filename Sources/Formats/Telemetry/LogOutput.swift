@@ -8,8 +8,8 @@ package typealias FailureObserver =
 
 /// The output shared by a node's loggers. It adds timestamps, applies rate limits and passes lines to the sink.
 final class LogOutput: Sendable {
-    /// A wrapper that keeps the closure from being the direct value of a `Mutex`. Swift would wrap such a closure in two
-    /// more thunks on every `withLock`, until a call of the closure overflows the stack.
+    /// A wrapper that keeps the closure from being the direct value of a `Mutex`. Swift would wrap such a closure in
+    /// two more reabstraction thunks on every `withLock`, until a call of the closure overflows the stack.
     private struct StoredObserver {
         let call: FailureObserver
     }

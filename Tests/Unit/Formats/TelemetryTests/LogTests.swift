@@ -164,4 +164,19 @@ struct LogTests {
         for peer in 0..<5000 { log.write(.warn, "invalidFrame", peer: "\(peer)") }
         #expect(sink.lines.count == LogRateLimiter.entriesMax + 1)
     }
+
+    @Test func `the stack depth of the failure observer does not grow with each warning`() {
+        let logging = RecordingLogSink().logging(.error)
+        let stackAddresses = Mutex<[UInt]>([])
+        logging.observeFailures { _, _, _ in
+            var local = 0
+            let address = unsafe withUnsafeMutablePointer(to: &local) { UInt(bitPattern: $0) }
+            stackAddresses.withLock { $0.append(address) }
+        }
+        let log = logging.log("net")
+        for _ in 0..<1000 { log.write(.warn, "invalidFrame") }
+        let addresses = stackAddresses.withLock { $0 }
+        #expect(addresses.count == 1000)
+        #expect(addresses.first == addresses.last)
+    }
 }
