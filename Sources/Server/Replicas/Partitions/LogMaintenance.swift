@@ -148,12 +148,17 @@ package final class LogMaintenance: LogMaintainer {
         }
     }
 
-    /// The longest time that a retention pass may occupy the event loop at once. Also the retry delay when the pass
-    /// waits for file descriptors.
+    /// The longest time that a retention pass may occupy the event loop at once.
     private static let maintenanceTimeSlice = Duration.milliseconds(2)
+    /// The first and the longest retry delay of a retention pass that waits for file descriptors.
+    private static let descriptorBackoff = (
+        initial: Duration.milliseconds(2), max: Duration.milliseconds(500)
+    )
 
-    private func applyRetention(to waiting: ArraySlice<Partition>) {
-        var waiting = waiting
+    /// Applies retention to the partitions in `waiting`. `retryCount` is the number of consecutive attempts that have
+    /// found no free file descriptors.
+    private func applyRetention(to waiting: ArraySlice<Partition>, retryCount: Int = 0) {
+        var (waiting, retryCount) = (waiting, retryCount)
         let began = context.loop.clock
         while let partition = waiting.first, !context.isClosed {
             guard context.loop.clock - began <= Self.maintenanceTimeSlice else {
@@ -163,12 +168,15 @@ package final class LogMaintenance: LogMaintainer {
             }
             if replicaManager.partitions[partition.key] === partition {
                 guard replicaManager.descriptors.mayOpenFiles() else {
-                    context.loop.scheduleTimer(at: context.loop.clock + Self.maintenanceTimeSlice) {
-                        [waiting] in
-                        self.applyRetention(to: waiting)
+                    let backoff = Self.descriptorBackoff
+                    let delay = backoff.initial.doubled(retryCount, upTo: backoff.max)
+                    context.loop.scheduleTimer(at: context.loop.clock + delay) {
+                        [waiting, retryCount] in
+                        self.applyRetention(to: waiting, retryCount: retryCount + 1)
                     }
                     return
                 }
+                retryCount = 0
                 partition.checkSegmentFiles()
                 removeOldSegments(of: partition)
             }

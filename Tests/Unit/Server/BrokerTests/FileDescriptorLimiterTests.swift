@@ -94,6 +94,18 @@ struct FileDescriptorLimiterTests {
         #expect(!replica.disk.exists(path))
     }
 
+    @Test func `retention retries with backoff while file descriptors are exhausted`() throws {
+        try log.roll(now: 0)
+        try log.advanceLogStart(to: 1)
+        replica.disk.descriptorPressure = .exhausted
+        replica.shard.replicaManager.maintenance.begin(.retention)
+        replica.loop.run(.seconds(30))
+        #expect(replica.shard.context.metrics.descriptorRejections.value < 100)
+        replica.disk.descriptorPressure = .low
+        replica.loop.run(.milliseconds(500))
+        #expect(!replica.disk.exists("/data/orders-0/00000000000000000000.log"))
+    }
+
     @Test func `closing files to free descriptors keeps a file open if it still needs an fsync`()
         throws
     {
