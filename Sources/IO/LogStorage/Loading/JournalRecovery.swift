@@ -14,7 +14,7 @@ public struct JournalRecovery: Sendable {
     /// For each log in `strandedLogs`, the end offset of the batches that the journal replay could not write to that
     /// log. The key is the path of the log.
     private var strandedEnds: [String: Offset] = [:]
-    /// The logs to which the journal replay has appended records although they have no manifest file.
+    /// The logs to which the journal replay has written batches although they have no manifest file.
     private var continuedLogs: [(partition: TopicPartition, log: LastSegmentReplay)] = []
 
     /// Replays the journal of the log directory `directory`.
@@ -93,7 +93,7 @@ public struct JournalRecovery: Sendable {
         guard !logs.isEmpty else { return }
         try replay.forEachEntry { entry throws(LogError) in try logs[entry.source]?.add(entry) }
         for source in replay.unmatchedLogs.map(\.source) {
-            if let log = logs[source], log.end != nil {
+            if let log = logs[source], !log.writtenSegments.isEmpty {
                 continuedLogs.append((source.partition, log))
             }
         }
@@ -129,13 +129,15 @@ public struct JournalRecovery: Sendable {
 
     /// The partitions whose segment files lacked batches that the replay has restored from the journal.
     public var restoredLogs: [TopicPartition] {
-        replay.restoredLogs + continuedLogs.map(\.partition)
+        replay.restoredLogs + continuedLogs.filter { $0.log.end != nil }.map(\.partition)
     }
 
     /// The files and directories that must be synced before the journal is emptied.
     public var unsyncedPaths: [SyncPath] {
         replay.unsyncedPaths
-            + continuedLogs.flatMap { [.file($0.log.segmentPath), .directory($0.log.directory)] }
+            + continuedLogs.flatMap { _, log -> [SyncPath] in
+                log.writtenSegments.map(SyncPath.file) + [.directory(log.directory)]
+            }
     }
 
     /// The reason why the replay could not restore all acknowledged records, or nil if it has restored them.

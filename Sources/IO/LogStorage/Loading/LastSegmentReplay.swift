@@ -8,10 +8,14 @@ internal import Ports
 ///
 /// Without the manifest, nothing proves that the entries belong to this log. The replay therefore changes no existing
 /// byte, and appends an entry only if that entry continues the log's last segment exactly.
+///
+/// If any segment already has the batches of an entry, the replay writes the same bytes again. These bytes may exist
+/// only in the page cache, and after a failed sync, another sync alone would not write them to disk.
 struct LastSegmentReplay {
     let directory: String
-    /// The path of the log's last segment.
-    let segmentPath: String
+    /// The paths of the segments that the replay has written. They must be synced before the journal is emptied.
+    private(set) var writtenSegments: [String] = []
+    /// The base offset of the log's last segment.
     private let segment: Offset
     private let fileSystem: any FileSystem
     /// The end offset of the last journal entry that the replay has appended to the segment, or nil if the replay has
@@ -28,19 +32,21 @@ struct LastSegmentReplay {
         self.directory = directory
         self.fileSystem = fileSystem
         segment = last.offset
-        segmentPath = PathName.join(directory, last.description)
     }
 
-    /// Compares the batches of the next journal entry with the segment file, and appends the bytes that the file lacks.
-    /// Blocks on disk I/O.
+    /// Compares the batches of the next journal entry with the segment file, and writes the batches if they match or
+    /// continue that file. Blocks on disk I/O.
     mutating func add(_ entry: JournalEntry) throws(LogError) {
-        guard !hasStopped, entry.segment == segment else { return }
-        let (path, fileSystem, position) = (segmentPath, fileSystem, Int64(entry.position))
+        let path = PathName.join(directory, SegmentFileName(entry.segment, .log).description)
+        guard !hasStopped, fileSystem.exists(path) else { return }
+        let (fileSystem, position) = (fileSystem, Int64(entry.position))
         let file = try onDisk { () throws(FileError) in try fileSystem.open(path, .readWrite) }
         defer { file.close() }
         let present = try onDisk { () throws(FileError) in
             try file.read(at: position, count: entry.batches.count)
         }
+        guard present != entry.batches else { return try write(entry, to: file) }
+        guard entry.segment == segment else { return }
         if !present.isEmpty {
             hasStopped = present != entry.batches[0..<present.count]
         } else if try file.sizeOnDisk() == position {
@@ -48,9 +54,16 @@ struct LastSegmentReplay {
         } else {
             hasStopped = true
         }
-        guard !hasStopped, present.count < entry.batches.count else { return }
-        try onDisk { () throws(FileError) in try file.write([entry.batches], at: position) }
+        guard !hasStopped else { return }
+        try write(entry, to: file)
         end = entry.offsets.upperBound
+    }
+
+    private mutating func write(_ entry: JournalEntry, to file: any File) throws(LogError) {
+        try onDisk { () throws(FileError) in
+            try file.write([entry.batches], at: Int64(entry.position))
+        }
+        if writtenSegments.last != file.path { writtenSegments.append(file.path) }
     }
 
     private func logEnds(at offset: Offset) throws(LogError) -> Bool {

@@ -59,6 +59,35 @@ struct WriteBackTests {
         #expect(try broker.values() == (hadGuard ? ["first", "second"] : []))
     }
 
+    @Test(arguments: [true, false])
+    func `replay syncs batches that a log without a manifest has only in the page cache`(
+        isLastSegment: Bool
+    ) throws {
+        let broker = try JournaledBroker()
+        let segment = "/data/orders-0/00000000000000000000.log"
+        try broker.append("acknowledged", to: broker.log)
+        broker.partition.syncIfNeeded()
+        broker.loop.run(.zero)
+        if !isLastSegment {
+            try broker.log.roll(now: 0)
+            try broker.append("unacknowledged", to: broker.log)
+        }
+        try #require(broker.log.durableOffset == 2 && broker.log.hasUnsyncedCommits)
+        let written = try #require(broker.disk.contents(segment))
+        broker.disk.fault = { operation, _ in operation == "sync" ? .failed : nil }
+        #expect(throws: FileError.self) { try broker.disk.open(segment, .readWrite).sync() }
+        broker.disk.fault = { _, _ in nil }
+        broker.disk.crash(keepEverything: true)
+        try broker.disk.remove("/data/orders-0/\(PartitionLog.manifestName)")
+
+        let journal = try JournalRecovery(
+            of: "/data", among: ["/data"], hadGuard: true, on: broker.disk)
+        #expect(journal.problem == nil && journal.restoredLogs.isEmpty)
+        try journal.syncRestoredFiles()
+        broker.disk.crash()
+        #expect(broker.disk.contents(segment) == written)
+    }
+
     @Test func `replay does not continue a log without a manifest that has other batches`() throws {
         let broker = try JournaledBroker()
         for value in ["first", "second"] { try broker.write(value) }
