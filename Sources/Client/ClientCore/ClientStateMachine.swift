@@ -14,12 +14,16 @@ public struct ClientStateMachine {
     let configuration: ClientConfiguration
     var network: NetworkClient
     var metadata: MetadataCache
-    /// The server that has not yet answered the client's latest Metadata request, or nil if the response has arrived.
+    /// The server that received the client's latest Metadata request, or nil if a current response has arrived.
     ///
-    /// If the request fails, the client prefers a different server for the retry. The first server may be a leader that
-    /// is isolated from the cluster. Such a leader closes its connections on purpose, to make clients move to other
-    /// brokers (docs/design/replication.md).
-    private var pendingMetadataServer: ServerAddress?
+    /// If the request fails or the response is outdated, the client prefers a different server for the next request,
+    /// because the first server may be isolated from the cluster:
+    ///
+    /// - An isolated leader closes its connections on purpose, to make clients move to other brokers
+    ///   (docs/design/replication.md).
+    /// - An isolated follower keeps returning outdated metadata. Its connection is often idle, so the client would
+    ///   otherwise choose that follower as the least loaded server for every request.
+    private var avoidedMetadataServer: ServerAddress?
     var calls: PendingCallTable
     var producer: ProducerStateMachine?
     var transactions: TransactionManager?
@@ -174,7 +178,7 @@ extension ClientStateMachine {
 
     private mutating func refreshMetadata(now: Instant) {
         guard metadata.isRefreshDue(now: now), needsMetadata else { return }
-        guard let peer = network.leastLoadedPeer(now: now, besides: pendingMetadataServer) else {
+        guard let peer = network.leastLoadedPeer(now: now, besides: avoidedMetadataServer) else {
             return
         }
         requestMetadata(from: peer, now: now)
@@ -191,14 +195,15 @@ extension ClientStateMachine {
     }
 
     private mutating func requestMetadata(from peer: Peer, now: Instant) {
-        pendingMetadataServer = network.address(of: peer)
+        avoidedMetadataServer = network.address(of: peer)
         network.submit(
             metadata.makeRequest(now: now), for: .metadata, to: peer,
             deadline: now + configuration.requestTimeout, now: now)
     }
 
     private mutating func handleMetadataResponse(version: Int16, body: SharedBytes, now: Instant) {
-        pendingMetadataServer = nil
+        let server = avoidedMetadataServer
+        avoidedMetadataServer = nil
         var reader = ByteReader(body)
         do {
             switch configuration.endpointType {
@@ -208,6 +213,7 @@ extension ClientStateMachine {
                     network.rebootstrap(now: now)
                     return
                 }
+                if metadata.hasNewerLeaderEpoch(than: response) { avoidedMetadataServer = server }
             case .controllers:
                 let response = try DescribeClusterResponse(from: &reader, version: version)
                 metadata.received(response, now: now, random: &random)

@@ -219,6 +219,22 @@ extension MetadataCache {
         return true
     }
 
+    /// Returns true if the cache has a newer leader epoch than the response for some partition. The server that sent
+    /// such a response has outdated metadata.
+    func hasNewerLeaderEpoch(than response: MetadataResponse) -> Bool {
+        response.topics.contains { topic in
+            guard let name = topic.name, let known = topics[name] else { return false }
+            guard known.id == TopicID(topic.topicID) else { return false }
+            return topic.partitions.contains { entry in
+                let epoch = LeaderEpoch(entry.leaderEpoch)
+                guard let cached = known.partitionMetadata(of: entry.partitionIndex) else {
+                    return false
+                }
+                return epoch != .none && epoch < cached.leaderEpoch
+            }
+        }
+    }
+
     /// Removes the topics that are missing from a response for all topics.
     private mutating func removeAbsentTopics(_ response: MetadataResponse) {
         hasAllTopics = true

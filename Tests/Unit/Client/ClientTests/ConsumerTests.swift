@@ -436,4 +436,27 @@ struct ConsumerTests {
         try harness.advanceTime(by: .seconds(1))
         #expect(harness.pendingRequests.count == 1)
     }
+
+    @Test(arguments: [false, true])
+    func `the next Metadata request avoids a broker only if its response was outdated`(
+        isOutdated: Bool
+    ) throws {
+        var harness = makeHarness(leaders: [1, 2])
+        harness.cluster.epochs[Self.t0] = 3
+        harness.core.assign([(Self.t0, .offset(0)), (Self.t1, .offset(0))])
+        try harness.run()
+        // The Fetch request to broker 2 stays pending, so broker 1 is the least loaded broker after each rejection.
+        func rejectFetchAtBroker1() throws {
+            harness.pendingRequests.sort { $0.node < $1.node }
+            try #require(harness.pendingRequests.map(\.node) == [1, 2])
+            try harness.respondToFetch([], error: .unknownLeaderEpoch)
+        }
+        harness.cluster.epochs[Self.t0] = isOutdated ? 2 : 3
+        try rejectFetchAtBroker1()
+        try harness.advanceTime(by: .milliseconds(300))
+        harness.cluster.respondsToMetadata = false
+        try rejectFetchAtBroker1()
+        let requests = harness.pendingRequests.filter { $0.header.apiKey == .metadata }
+        #expect(requests.map(\.node) == [isOutdated ? 2 : 1])
+    }
 }
