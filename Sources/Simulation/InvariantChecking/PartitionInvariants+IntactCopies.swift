@@ -1,6 +1,20 @@
+internal import Metadata
 internal import Model
 
 extension PartitionInvariants {
+    /// Returns true if `node` is the only replica in the ISR and ELR, and the disk of every other replica lacks a
+    /// committed record. A partition can reach this state with `min.insync.replicas=1` (docs/guarantees.md).
+    func hasOnlyCompleteLog(_ node: BrokerID, _ track: PartitionCheckState) -> Bool {
+        guard let newest = track.newest, track.candidates == [node], track.committed.end > .zero
+        else { return false }
+        return newest.replicas.allSatisfy { replica in
+            guard replica != node, let log = disks.log(of: replica, track.name, .durable) else {
+                return true
+            }
+            return track.committed.difference(from: log, in: .zero..<track.committed.end) != nil
+        }
+    }
+
     /// Checks that a truncation removes no committed record of which the replica had an intact copy. Unlike
     /// `candidatesAreComplete`, this check also applies to replicas outside the ISR and ELR.
     func checkTruncation(

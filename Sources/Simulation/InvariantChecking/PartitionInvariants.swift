@@ -51,14 +51,17 @@ final class PartitionInvariants {
     }
 
     /// Returns whether the partition is allowed to lose committed records, because it does not fsync before it
-    /// acknowledges.
+    /// acknowledges, or because a fault has hit the only copy of a committed record.
     func isVolatile(_ key: PartitionKey) -> Bool { partitionStates[key]?.isVolatile ?? false }
 
     /// Exempts a node that lost its disk from the durability checks until the controller removes it from the ISR and
-    /// ELR.
+    /// ELR. If the node had the only copy of a committed record, that partition is allowed to lose committed records.
     func exempt(_ node: BrokerID) {
         exempted.insert(node)
-        for track in partitionStates.values { track.exempted.insert(node) }
+        for track in partitionStates.values {
+            track.exempted.insert(node)
+            if hasOnlyCompleteLog(node, track) { track.isVolatile = true }
+        }
     }
 
     /// Records the log end offset of a stopped replica before fault injection removes the end of its log.
