@@ -37,9 +37,9 @@ struct ElasticsearchError: Error, CustomStringConvertible {
         "mapper_parsing_exception", "document_parsing_exception",
         "strict_dynamic_mapping_exception",
     ]
-    /// The prefixes of the `reason` texts that show that a document's fields have caused an
-    /// `illegal_argument_exception`. The server also uses that error type for problems of the target index, such as an
-    /// alias without a write index.
+    /// Elasticsearch returns `illegal_argument_exception` both for an invalid document and for a problem of the index,
+    /// such as an alias without a write index. If the error's `reason` starts with one of these prefixes, the document
+    /// is the cause.
     private static let documentReasonPrefixes = [
         "Document contains at least one immense term", "DocValuesField ", "mapper [",
         "can't merge a non object mapping", "object field starting or ending with",

@@ -172,9 +172,9 @@ final class HTTPSinkTask: SinkTask {
                 "\(message) The task does not follow redirects, because a redirect could reveal the credentials.",
                 remedy: "Set http.api.url to the final URL.")
         }
-        // If each record has its own URL, a 404 or 410 response to a tombstone does not mean that the endpoint is
-        // wrong. The resource may already have been deleted, for example by an earlier delivery of the same tombstone.
-        // Such a response therefore fails only this record.
+        // A 404 or 410 response normally means that the configured URL is wrong, and fails the task. The exception is a
+        // tombstone whose URL contains the record's key. Its resource might simply be gone already, for example after
+        // an earlier delivery of the same tombstone. In that case, fail only the record.
         let isMissingKey =
             first.record.value.value.isNull && [404, 410].contains(response.status)
             && url.render(["", "a"]) != url.render(["", "b"])

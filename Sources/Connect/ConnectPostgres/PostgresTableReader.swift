@@ -4,9 +4,11 @@ internal import ConnectDatabase
 internal import ConnectVerification
 internal import SQLClient
 
-/// The reader of PostgreSQL tables for the comparison of each captured table with its topic. The reader uses one
-/// unordered query for each table, and does not sort or page as a snapshot does. If a bug in the sorting or paging
-/// makes a snapshot miss rows, the comparison therefore still finds these rows.
+/// Reads the rows of PostgreSQL tables, so that each captured table can be compared with its topic.
+///
+/// A snapshot reads a table in sorted pages. This reader deliberately uses a single unordered query instead. If a bug
+/// in the sorting or paging has made a snapshot skip rows, this reader still returns these rows, and the comparison
+/// shows that the topic lacks them.
 final class PostgresTableReader: CapturedTableReader {
     private typealias Keys = PostgresKeys
 

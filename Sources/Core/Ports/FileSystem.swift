@@ -195,19 +195,21 @@ public protocol Flusher: AnyObject, Sendable {
     /// in order, after all previously requested syncs.
     func perform(_ work: @escaping @Sendable () -> Void)
 
-    /// The time since which the pending fsyncs have made no progress, or nil if no fsync is pending. Thread-safe.
+    /// The time at which the flusher last made progress on its pending fsyncs, or nil if no fsync is pending.
+    /// Thread-safe.
     ///
-    /// Normally, the value is the start time of the oldest running fsync.
+    /// Normally, this is the start time of the oldest running fsync.
     ///
-    /// If the pending fsyncs are queued behind a work item from `perform`, the value is the time of that item's latest
-    /// progress. A work item makes progress when it starts, and whenever it completes an fsync of its own.
+    /// The fsyncs can also be waiting for a closure that was passed to `perform`. In that case, the value is the time
+    /// at which the closure started. If the closure has completed fsyncs of its own, the value is the time of the
+    /// latest completion.
     var busySince: Instant? { get }
 
-    /// Adds `count`, which may be negative, to the number of files that wait for a background sync. These files need no
-    /// sync yet, because the broker's journal has a durable copy of their data. Thread-safe.
+    /// Adds `count`, which may be negative, to the number of files whose sync has been postponed. The broker can
+    /// postpone a file's sync because its write-ahead journal has a durable copy of the data. Thread-safe.
     ///
-    /// While many files are waiting, the flusher avoids syncing the whole file system, because that sync would also
-    /// have to write all these files.
+    /// While this number is high, the flusher avoids syncing the whole file system, because that sync would also have
+    /// to write all these files.
     func addDeferredFiles(_ count: Int)
 }
 

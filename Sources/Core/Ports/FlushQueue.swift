@@ -1,11 +1,11 @@
 public import Model
 
-/// The scheduler of a flusher, which is the component that runs fsyncs in the background. The scheduler tracks the
-/// queued and the running sync requests (docs/design/storage.md).
+/// A queue that decides when background fsyncs start. It tracks the waiting and the running sync requests of a
+/// `Flusher` (docs/design/storage.md).
 ///
-/// All queued requests start together as one *sync batch*. A sync batch starts immediately if the limit on concurrent
-/// syncs permits, and otherwise when enough running sync batches have finished. On an idle disk, a request therefore
-/// waits for only one sync. On a busy disk, more requests share each sync batch.
+/// All waiting requests start together as one *sync batch*. They start immediately, unless too many fsyncs are already
+/// running. In that case, they wait until enough earlier sync batches have finished. As a result, a request on an idle
+/// disk waits only for its own fsync, and requests on a busy disk form larger sync batches.
 public struct FlushQueue: Sendable {
     /// The maximum number of concurrent file and directory syncs. A sync batch runs alone if it exceeds this limit or
     /// includes other blocking work.
@@ -46,9 +46,10 @@ public struct FlushQueue: Sendable {
     /// fsyncs (`SyncBatch`) are running, the value comes from the group that has gone longest without progress.
     public var busySince: Instant? { running.filter(\.isSyncing).map(\.lastProgress).min() }
 
-    /// The time since which sync requests have been waiting without any progress, or nil if no sync request is pending.
-    /// Unlike `busySince`, this property also covers requests that are queued behind a blocking task other than an
-    /// fsync.
+    /// The time at which this queue last made progress, or nil if no sync request is pending.
+    ///
+    /// A sync request can also be stuck behind other blocking work that was added with `add(work:)`. This property
+    /// covers that case, whereas `busySince` covers only running fsyncs.
     public var blockedSince: Instant? {
         busySince ?? (requests.isEmpty ? nil : running.first?.lastProgress)
     }

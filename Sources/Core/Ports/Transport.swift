@@ -253,8 +253,10 @@ public struct SocketOptions: Sendable {
 public protocol Listener: AnyObject, Sendable {
     /// The bound port. If port 0 was requested, this is the port that the kernel chose.
     var port: UInt16 { get }
-    /// Starts to listen, if the listener was created with `ListenMode.deferred` and is not closed. The kernel accepts
-    /// connections as soon as this method returns. Any thread may call it.
+    /// Starts to listen on a socket that was created with `ListenMode.deferred`. The kernel accepts connections as soon
+    /// as this method returns. Does nothing for any other listener, or if the listener is closed.
+    ///
+    /// This method can be called from any thread.
     func startListening() throws(NetworkError)
     func close()
 }

@@ -72,9 +72,12 @@ struct TieredStorageSetup {
             warn: warn)
     }
 
-    /// Returns a string that identifies the broker's metadata directory on this machine. Tiered storage compares the
-    /// string with the values recorded in the bucket, to distinguish the original broker from a copy of its disks. If
-    /// the identity cannot be read, this method returns a random string, which matches no recorded value.
+    /// Returns a string that identifies the broker's metadata directory on this machine. A copy of the directory has a
+    /// different string. Tiered storage compares the string with the strings stored in the bucket, to detect a broker
+    /// that was started on copied disks.
+    ///
+    /// If the file system cannot identify the directory, this method returns a random string, which matches no stored
+    /// string.
     private func location(in world: NodeEnvironment, log: Log) -> String {
         do {
             return try LinuxFileSystem().identity(ofDirectory: metadataDirectory)

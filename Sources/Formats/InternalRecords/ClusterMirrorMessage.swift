@@ -75,8 +75,8 @@ public enum ClusterMirrorAction: Int8, Sendable {
 /// The operator's choice of the offsets to which a failover truncates mirrored topics that contain transactions
 /// (decision 0501).
 public enum FailoverChoice: Int8, Sendable {
-    /// The failover behaves like `exact` if truncating the logs removes at most a few seconds' worth of mirrored
-    /// records. If the truncation would remove more records, the failover is rejected.
+    /// The logs are truncated so that no transaction is split, as with `exact`. However, the failover is rejected if
+    /// the truncation would remove more than a few seconds' worth of mirrored records.
     case automatic = 0
     /// The logs are truncated to transactionally consistent end offsets, so every transaction is either complete or
     /// absent.
@@ -153,8 +153,12 @@ extension MirroredTopicState: ClusterMirrorMessage {
         set { phaseCode = newValue.rawValue }
     }
 
-    /// True if the phase code is known, the topic has partitions, and all offsets are in the valid range. In addition,
-    /// no partition's log start offset or stable offset may exceed its end offset.
+    /// True if all of these conditions hold:
+    ///
+    /// - `phaseCode` is a known `MirrorPhase`.
+    /// - The topic has at least one partition.
+    /// - Each partition's offsets are between 0 and `PartitionCut.unlimited`.
+    /// - In each partition, `logStartOffset` and `stableOffset` are at most `endOffset`.
     public var isWellFormed: Bool {
         let offsets = 0...PartitionCut.unlimited
         return MirrorPhase(rawValue: phaseCode) != nil && !partitions.isEmpty
@@ -171,9 +175,11 @@ extension MirroredTopicState.PartitionCut {
     /// whose offsets have this value.
     public static let unlimited: Int64 = 1 << 62
 
-    /// True while a failback has not yet found the offset at which this log diverges from the mirror's source log. A
-    /// failback mirrors records back to the original cluster. Until that offset is known, this log keeps all its
-    /// records and receives no mirrored records.
+    /// True while this partition must keep all its records at the start of a failback.
+    ///
+    /// In a failback, this cluster starts to mirror a topic back from the cluster to which the topic had failed over.
+    /// The mirror must first find the offset at which the two clusters' logs diverge. Until then, it neither truncates
+    /// the local log nor appends to it.
     public var keepsOwnRecords: Bool { endOffset == Self.unlimited }
 }
 

@@ -13,8 +13,9 @@ package struct LatestValues: Sendable {
     /// The latest record that an open transaction has written for a key.
     private struct UncommittedRecord {
         let offset: Offset
-        /// True if this record becomes the tracked latest value of its key when the transaction commits. False if the
-        /// commit leaves the key without a tracked value, for example because the record is a tombstone.
+        /// The effect that the commit of the transaction has on this record's key. If true, `LatestValues` stores
+        /// `offset` as the position of the key's latest value. If false, `LatestValues` forgets the key. For example,
+        /// this property is false for a tombstone.
         let isTrackedValue: Bool
     }
 
@@ -36,31 +37,30 @@ package struct LatestValues: Sendable {
 
     package var isEmpty: Bool { count == 0 }
 
-    /// The lowest offset among the latest committed values of all keys, or nil if there is no such value. Compaction
-    /// always retains these values.
+    /// The offset of the first record that compaction is certain to keep, or nil if there is no such record.
     ///
-    /// A key is left out if it also has a newer record in an open transaction. That transaction may commit later in the
-    /// log, and compaction could then remove the key's older value.
+    /// Compaction keeps the latest committed record of each key. However, this property ignores a key that has a newer
+    /// record in an open transaction. If that transaction commits, compaction can remove the key's older record.
     package var firstRetainedOffset: Offset? {
         committed.lazy.filter { !hasUncommittedRecord(with: $0.key) }.map(\.value).min()
     }
 
-    /// Compares this log with the log `other`, key by key. Returns the offset of each key's latest committed value in
-    /// this log, unless `other` has the same offset for that key.
+    /// Returns the offsets of the values that this log has and that the log `other` lacks. Only the latest committed
+    /// value of each key counts. Two values are considered equal if they have the same key and offset.
     package func offsets(missingFrom other: LatestValues) -> [Offset] {
         committed.compactMap { hash, offset in other.committed[hash] == offset ? nil : offset }
     }
 
-    /// Adds the next data record of the log. Once the record is committed, its offset replaces the offset that is
-    /// stored for its key.
+    /// Adds the next record of the log, which must not be a control record. When the record is committed, its offset is
+    /// stored as the latest offset of its key.
     ///
-    /// A tombstone only removes the stored offset. Replicas remove their tombstones at different times, so a comparison
-    /// of two logs must not expect a tombstone to be in both.
+    /// A tombstone instead removes the key's stored offset. The tombstone's own offset is not stored, because replicas
+    /// remove tombstones at different times, and that difference must not count as a mismatch.
     ///
     /// - Parameter record: The record. A record without a key is ignored.
     /// - Parameter producer: The producer whose transaction contains the record, or nil if the record is already
     ///   committed.
-    /// - Parameter isTracked: False to treat the record like a tombstone, so that its own offset is not stored.
+    /// - Parameter isTracked: If false, the record only removes the key's stored offset, as a tombstone does.
     package mutating func add(
         _ record: Record, inTransactionOf producer: ProducerID?, isTracked: Bool
     ) {

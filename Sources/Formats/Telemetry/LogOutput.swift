@@ -8,8 +8,9 @@ package typealias FailureObserver =
 
 /// The output shared by a node's loggers. It adds timestamps, applies rate limits and passes lines to the sink.
 final class LogOutput: Sendable {
-    /// A wrapper that keeps the closure from being the direct value of a `Mutex`. Swift would wrap such a closure in
-    /// two more reabstraction thunks on every `withLock`, until a call of the closure overflows the stack.
+    /// A struct that holds the observer closure inside a `Mutex`, to avoid a stack overflow. If the `Mutex` held the
+    /// closure directly, every `withLock` would wrap the closure in two more compiler-generated adapter functions
+    /// (reabstraction thunks). Calling the closure would eventually overflow the stack.
     private struct StoredObserver {
         let call: FailureObserver
     }

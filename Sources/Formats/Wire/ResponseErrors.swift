@@ -33,8 +33,9 @@ public struct ResponseErrors: Equatable, Sendable {
             Entry(code: code, message: message?.isEmpty == false ? message : nil, path: path()))
     }
 
-    /// Adds `name` to the start of the path of each error in `entries`, from index `first` on. `name` identifies the
-    /// resource that the errors belong to, such as a topic. Does nothing if `name` is empty.
+    /// Records that the errors in `entries[first...]` belong to the resource `name`, by prepending `name` to their
+    /// `path`. For example, the topic name "orders" turns the path `["0"]` of a partition's error into `["orders",
+    /// "0"]`. Does nothing if `name` is empty.
     public mutating func addParent(_ name: String, from first: Int) {
         guard !name.isEmpty else { return }
         for index in first..<entries.count { entries[index].path.insert(name, at: 0) }

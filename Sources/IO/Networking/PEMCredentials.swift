@@ -23,8 +23,10 @@ public struct PEMCredentials: Sendable {
         try self.init(TLSStoreWatcher.shared.latestValidSnapshot(of: settings))
     }
 
-    /// Reads the key store and the trust store of `settings`, and calls `renewed` on any thread whenever their files
-    /// have been replaced. The files are watched for as long as the caller keeps the returned `watch`.
+    /// Reads the key store and the trust store that `settings` names, and watches the files of both stores. The
+    /// watching continues for as long as the caller keeps the returned `watch`.
+    ///
+    /// - Parameter renewed: Called whenever the files have been replaced. The call can happen on any thread.
     public static func watching(
         _ settings: TLSSettings,
         renewed: @escaping @Sendable (Result<PEMCredentials, TLSError>) -> Void

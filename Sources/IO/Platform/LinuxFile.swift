@@ -27,8 +27,8 @@ public final class LinuxFile: PageCachedFile {
     /// The byte ranges that were already in the file when this process opened it, and that have not been checked for
     /// corruption yet. `markVerified` removes a range after the check.
     ///
-    /// These ranges stay in the page cache when the file is closed. They are therefore stored separately from
-    /// `unchecked`, whose ranges are evicted at that time.
+    /// `unchecked` also holds unverified ranges. The difference is that closing the file evicts the ranges in
+    /// `unchecked` from the page cache, but does not evict the ranges in this property.
     private let inherited = Mutex(UnverifiedRanges())
     /// True if the file has byte ranges that have not been checked for corruption yet. The properties `unchecked` and
     /// `inherited` store these ranges, each behind a lock. While this flag is false, the zero-copy send path can skip

@@ -6,8 +6,9 @@ internal import Model
 /// directory blocks themselves are still dirty. Linux writes all of these blocks in one burst every 30 seconds. With
 /// 1,000 busy logs, that burst stalls a disk that allows 3,000 writes per second for half a second or more.
 struct MetadataWriteBackPace {
-    /// `syncfs` calls are scheduled only while at least this many logs are waiting for a flush. Fewer logs produce so
-    /// little dirty file system metadata that the kernel can write it in one burst without delaying acknowledgements.
+    /// The minimum number of logs that must be waiting for a flush before `syncfs` is used. Below this number, there is
+    /// little dirty file system metadata. The kernel can write that metadata in one burst without delaying
+    /// acknowledgements.
     static let busyLogsMin = 128
     /// The number of fsyncs between two `syncfs` calls. Each fsync leaves about one dirty metadata block.
     static let syncsPerPortion = 128
@@ -19,10 +20,11 @@ struct MetadataWriteBackPace {
     private var syncCount = 0
     private var pauseEnd = Instant.zero
 
-    /// Records that `count` files and directories were synced. Returns true if a `syncfs` call is due.
+    /// Counts `count` more fsyncs of files and directories. Returns true if the caller should now call `syncfs` to
+    /// write the file system's dirty metadata to disk.
     ///
-    /// If this method returns true, the caller must later call `portionEnded`, even if the caller skips the `syncfs`
-    /// call. Until then, no further `syncfs` call becomes due.
+    /// After a result of true, this method returns false until the caller calls `portionEnded`. The caller must
+    /// therefore call `portionEnded` even if it decides to skip `syncfs`.
     mutating func recordSyncs(_ count: Int, busyLogs: Int, now: Instant) -> Bool {
         syncCount += count
         guard busyLogs >= Self.busyLogsMin, syncCount >= Self.syncsPerPortion, now >= pauseEnd

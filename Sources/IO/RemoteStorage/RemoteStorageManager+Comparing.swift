@@ -18,9 +18,10 @@ public struct LocatedSegment: Sendable {
 /// conflict arises if two clusters have each appended their own records to a copy of the same log
 /// (docs/design/tiered-storage.md).
 public struct SegmentConflict: Sendable, CustomStringConvertible {
-    /// The IDs of the conflicting segments that must not be added to the remote log metadata. If one of the two
-    /// segments is already in the metadata, only the other segment is rejected. Otherwise both segments are rejected,
-    /// because it is unknown which segment belongs to this cluster's log.
+    /// The IDs of the segments that must not be added to the remote log metadata because of this conflict. A conflict
+    /// involves two segments. If one segment is already in the metadata, the list contains only the other segment. If
+    /// neither is in the metadata, the list contains both, because it is unknown which segment belongs to this
+    /// cluster's log.
     public let rejected: [UUID]
     public let offset: Offset
     /// A sentence that describes the conflict and names the objects of both segments.
@@ -39,9 +40,12 @@ extension RemoteStorageManager {
         let offset: Offset
     }
 
-    /// Finds the segments in `unindexed` that conflict with each other or with a segment in `indexed`. An *indexed*
-    /// segment is already in the remote log metadata. All segments must belong to the same partition. This method sends
-    /// requests only for segments that overlap.
+    /// Finds the remote segments in `unindexed` that conflict with another segment in either list. Two segments
+    /// conflict if they have different records at the same offset and leader epoch. The method reads from the object
+    /// store only if the offsets of two segments overlap. All segments must belong to the same partition.
+    ///
+    /// - Parameter unindexed: The segments that are not in the remote log metadata yet.
+    /// - Parameter indexed: The segments that are already in the remote log metadata.
     public func findConflicts(
         of unindexed: [LocatedSegment], with indexed: [LocatedSegment],
         completion: @escaping Completion<[SegmentConflict]>
@@ -64,16 +68,21 @@ extension RemoteStorageManager {
                         isOtherIndexed: isFirstIndexed || isSecondIndexed, offset: offset))
             }
         }
-        // First compare each new segment with the segments that are already in the remote log metadata. A conflict here
-        // shows that another cluster uploaded the new segment. Then compare the new segments with each other, and leave
-        // out the other cluster's segments. This order keeps the other cluster's segments from causing the rejection of
-        // valid new segments.
+        // Compare the pairs that include an indexed segment first. If an unindexed segment conflicts with an indexed
+        // segment, another cluster has uploaded the unindexed segment, and `compare` skips all later pairs that contain
+        // it.
+        //
+        // In the opposite order, the other cluster's segment could first conflict with a valid unindexed segment, and
+        // both segments would be rejected.
         let ordered = overlaps.filter(\.isOtherIndexed) + overlaps.filter { !$0.isOtherIndexed }
         compare(ordered[...], foreign: [], after: [], completion: completion)
     }
 
-    /// - Parameter foreign: The IDs of the segments that conflict with a segment in the remote log metadata. The
-    ///   remaining comparisons skip these segments.
+    /// Compares the records of each pair of segments in `overlaps`, one pair at a time, and passes all conflicts to
+    /// `completion`.
+    ///
+    /// - Parameter foreign: The IDs of the segments that are already known to come from another cluster. This method
+    ///   skips each pair that contains such a segment.
     private func compare(
         _ overlaps: ArraySlice<Overlap>, foreign: Set<UUID>, after earlier: [SegmentConflict],
         completion: @escaping Completion<[SegmentConflict]>

@@ -4,12 +4,14 @@ internal import Ports
 internal import Records
 public import RemoteLogMetadata
 
-/// The metadata of a remote segment that was found by listing the bucket. The end offset from the segment's manifest
-/// has been checked against the start of the next segment, or against this segment's last batch.
+/// The metadata of a remote segment that was found by listing the bucket, and the result of verifying its end offset.
+///
+/// The metadata comes from the segment's manifest object, which has no checksum. The end offset is therefore compared
+/// with the start offset of the next segment, or with the last batch of this segment.
 public struct DescribedSegment: Sendable {
     public let metadata: RemoteSegmentMetadata
-    /// The error that describes how the segment is damaged, or nil if the verification of its end offset found no
-    /// damage. A damaged segment can still be added to the remote log metadata.
+    /// The damage that was found while checking the segment's end offset, or nil if none was found. Damage does not
+    /// prevent the segment from being added to the remote log metadata.
     public let damage: RemoteStorageError?
 }
 

@@ -32,8 +32,9 @@ public final class RemoteStorageManager: Sendable {
 
     /// Creates a manager. If encryption is enabled, this initializer blocks while it reads and checks the key files.
     ///
-    /// - Parameter storeVerifiesUploads: Returns true if the store has confirmed the checksums of all uploads so far.
-    ///   Otherwise the manager reads each uploaded object back.
+    /// - Parameter storeVerifiesUploads: A closure that tells whether the object store has confirmed the checksums of
+    ///   all uploads so far. If the closure returns false, the manager verifies an upload by downloading the object
+    ///   again.
     public init(
         store: any ObjectStorage, settings: RemoteStorageSettings, fileSystem: any FileSystem,
         entropy: any RandomSource, storeVerifiesUploads: @escaping @Sendable () -> Bool = { false }
@@ -219,8 +220,9 @@ public final class RemoteStorageManager: Sendable {
         }
     }
 
-    /// Deletes all existing objects of a segment. The segment's manifest is deleted first, so a manifest never refers
-    /// to deleted data. The marker object that `markAsDeleted` has written is deleted last.
+    /// Deletes all of a remote segment's objects from the object store. The segment's manifest is deleted first, so
+    /// that a manifest never refers to deleted data. The empty object that marks the segment as deleted (see
+    /// `markAsDeleted`) is deleted last.
     public func delete(_ segment: RemoteSegment, completion: @escaping Completion<Void>) {
         let stems: [String]
         do { stems = try keyStems(of: segment) } catch { return completion(.failure(error)) }

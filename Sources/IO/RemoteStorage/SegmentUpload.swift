@@ -3,7 +3,8 @@ public import Model
 public import Ports
 public import Records
 
-/// A check of the header fields that the CRC of a batch does not cover. It receives all batches of a segment in order.
+/// Validates the base offset and the leader epoch of each batch, because a batch's CRC does not cover these header
+/// fields. The caller must pass all batches of a segment to `accepts`, in order.
 public protocol BatchHeaderCheck: Sendable {
     /// Returns false if the batch, or an earlier batch, has a wrong base offset or leader epoch.
     mutating func accepts(_ batch: RecordBatchHeader) -> Bool

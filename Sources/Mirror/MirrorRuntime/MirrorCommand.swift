@@ -378,8 +378,8 @@ final class MirrorCommand {
                 if let problem = found.error?.description ?? found.value?.problem {
                     return reject(Self.uncheckedSource(problem))
                 }
-                // Check whether the source topics have received records since the failover. Skip the topics that are
-                // still read-only, because they can have received only transaction markers.
+                // Check whether producers have written to the source topics since the planned failover. That failover
+                // made the topics read-only, so only the topics that have become writable again need the check.
                 let readOnly = Set((found.value?.configs ?? [:]).filter(\.value.isFenced).keys)
                 let writable = topics.filter { !readOnly.contains($0.name) }
                 completeFences(of: readOnly.sorted(), with: client) { [self] in
@@ -390,8 +390,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Records that the planned failover (`--switch`) has completed, by changing the source cluster's configs of
-    /// `topics`. These topics stay read-only even if the change fails, so a failure only adds a warning.
+    /// Marks the planned failover (`--switch`) as completed in the source cluster's configs of `topics`. If this config
+    /// change fails, the method only adds a warning, because the source's topics stay read-only either way.
     private func completeFences(
         of topics: [Identifier], with client: SourceCluster, then: @escaping () -> Void
     ) {
@@ -416,8 +416,8 @@ final class MirrorCommand {
         of topics: [MirroredTopic], with client: SourceCluster, in topology: ClusterTopology
     ) {
         let sourceTopics = SourceTopic.all(in: topology)
-        // Expect each source partition to still end at the offset at which it failed over. A partition that was added
-        // to the source cluster later has no such offset, and must be empty.
+        // Check that nobody has written to the source since the failover. Each source partition must still have the end
+        // offset that the mirror stored at the failover. A partition that was created later must be empty.
         let expected = topics.flatMap { topic in
             let cuts = topic.state.partitions
             return (0..<max(cuts.count, sourceTopics[topic.name]?.partitionCount ?? 0)).map {

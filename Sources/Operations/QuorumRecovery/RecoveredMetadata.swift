@@ -2,14 +2,16 @@ package import InternalRecords
 package import Metadata
 package import Model
 
-/// The contents of the snapshot with which a recovered quorum starts (decision 0148). This type performs no I/O.
+/// The contents of the metadata snapshot with which the controller quorum restarts after a quorum recovery (decision
+/// 0148). This type performs no I/O.
 ///
-/// The lost controllers may have committed records that the surviving node's copy of the metadata lacks. The lost
-/// records may have assigned offsets, epochs and producer IDs that brokers and clients still use. The snapshot
-/// therefore raises each of these counters by a large margin, so that no value is assigned twice.
+/// The snapshot is built from a surviving node's copy of the metadata, which may lack the latest committed changes. The
+/// snapshot guards against two consequences:
 ///
-/// The lost records may also have moved replicas or changed retention. The snapshot therefore forbids the brokers to
-/// delete data until an operator confirms the recovery (`DeletionHold`).
+/// - Brokers and clients may use metadata offsets, epochs and producer IDs that the copy does not know. The snapshot
+///   raises these numbers by a large margin, so that no value is assigned twice.
+/// - The copy may have outdated replica assignments or retention settings, which would make brokers delete records that
+///   are still needed. The snapshot forbids deleting data until an operator confirms the recovery (`DeletionHold`).
 package struct RecoveredMetadata {
     /// The amount that a quorum recovery adds to the end offset of the metadata log. Broker epochs are offsets in that
     /// log, so this jump makes new broker epochs higher than those assigned before the quorum was lost.
@@ -34,11 +36,11 @@ package struct RecoveredMetadata {
     /// - Parameter end: The highest offset and the highest Raft term that the surviving node has seen.
     /// - Parameter lostBrokers: The brokers whose replicas are assumed to have been lost together with the controllers.
     /// - Parameter survivor: The node on which the quorum is recovered.
-    /// - Parameter formerVoters: The voters of the lost quorum. Even a former voter that is still running may have lost
-    ///   its disk.
-    /// - Parameter probedBrokers: All brokers that the running brokers know of. Some of them may be missing from
-    ///   `image`.
-    /// - Throws: A failure if an offset, an epoch or the next producer ID is too close to its maximum to be raised.
+    /// - Parameter formerVoters: The voters of the lost quorum. These nodes might have lost their disks, so `survivor`
+    ///   is preferred over them as a partition's last known leader.
+    /// - Parameter probedBrokers: The cluster's brokers, as reported by the brokers that are still running. The set can
+    ///   contain brokers that are missing from `image`.
+    /// - Throws: A failure if increasing an offset, an epoch or the next producer ID would exceed its maximum value.
     package init(
         from image: MetadataImage, end: OffsetAndEpoch, lostBrokers: Set<BrokerID>,
         survivor: BrokerID, formerVoters: Set<BrokerID>, probedBrokers: Set<BrokerID> = []
@@ -59,10 +61,12 @@ package struct RecoveredMetadata {
                 records.append(.registerBroker(broker))
             case .partition(let partition):
                 var recovered = try recover(partition, in: image, lostBrokers)
-                // If all eligible replicas of a partition have lost their logs, the controller elects the last known
-                // leader. If that node was a voter of the failed metadata quorum, it may have lost its whole disk, and
-                // would be a bad leader. Instead, record `survivor` as the last known leader. `survivor` is the node on
-                // which the quorum is being recovered.
+                // Make `survivor`, the node on which the quorum is being recovered, the partition's last known leader
+                // in place of a former voter.
+                //
+                // The controller elects the last known leader as a last resort, when no replica is known to have a
+                // complete log. A voter of the failed quorum would be a bad choice, because it might have lost its
+                // whole disk.
                 if let last = recovered.lastKnownElr?.first, formerVoters.contains(BrokerID(last)),
                     partition.replicas.contains(survivor.rawValue), !lostBrokers.contains(survivor),
                     recovered.eligibleLeaderReplicas?.contains(last) == true,
@@ -87,8 +91,8 @@ package struct RecoveredMetadata {
     /// Appends the config records that forbid the brokers to delete logs until the operator confirms the recovered
     /// metadata (see `DeletionHold`). These records overwrite the values from any earlier recovery.
     ///
-    /// The hold lists every broker that may have logs. The operator's confirmation releases only the running brokers,
-    /// so a broker that is down at that time stays on the list.
+    /// The config lists every broker that may have logs. When the operator confirms the metadata, only the running
+    /// brokers are removed from that list. A broker that is down at that time stays on the list.
     private mutating func startDeletionHold(in image: MetadataImage, probedBrokers: Set<BrokerID>) {
         var brokers = probedBrokers.union(image.deletionHold.brokers)
         brokers.formUnion(image.allBrokers.map(\.id))
@@ -118,8 +122,8 @@ package struct RecoveredMetadata {
         // Handle a partition that has lost its last leader and all members of its ISR and ELR. If only one replica is
         // left, make that replica the next leader.
         //
-        // That replica does not necessarily lack records. The stored metadata can contain uncommitted changes, so the
-        // replica's removal from the ISR (for example in a controlled shutdown) may never have taken effect.
+        // The replica is outside the stored ISR, but it may still have all records. Its removal from the ISR (for
+        // example in a controlled shutdown) may be a metadata change that was stored but never committed.
         var onlyCopy: Int32?
         if surviving.isEmpty, isLastLeaderLost, let topic = image.topic(TopicID(stored.topicID)) {
             unavailablePartitions.append(TopicPartition(topic.name, stored.partitionID))

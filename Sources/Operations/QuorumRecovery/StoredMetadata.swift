@@ -160,8 +160,10 @@ package struct StoredMetadata {
 
     // MARK: The end of the log
 
-    /// Throws if the metadata log is damaged, or if other files in the log directory show that the log once extended
-    /// beyond its current end. Without this check, a truncated log would look like a log with an incomplete last write.
+    /// Throws if the metadata log is damaged or has lost records at its end.
+    ///
+    /// The log alone does not reveal such a loss, because it looks the same as a write that a crash has interrupted. So
+    /// this method also checks whether other files, such as the indexes, refer to offsets beyond the end of the log.
     package func checkComplete(in logDirectory: String, on fileSystem: any FileSystem)
         throws(QuorumRecoveryError)
     {

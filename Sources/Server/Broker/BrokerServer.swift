@@ -20,12 +20,14 @@ public import TieredStorage
 
 /// A running node: broker, controller or both.
 ///
-/// At startup the node checks and locks its directories, binds its listeners, and opens its logs, recovering them after
-/// an unclean shutdown. The node accepts clients once its own metadata shows that it is unfenced.
+/// At startup the node checks and locks its directories, binds its listeners, and opens its logs. After an unclean
+/// shutdown, it also recovers the logs. The node accepts clients once its own metadata shows that it is unfenced.
 ///
-/// At shutdown the node transfers leadership, closes the logs and writes the clean shutdown marker. Last, the node
-/// removes the guard from each log directory. A guard is a subdirectory that prevents Apache Kafka from starting while
-/// the log directory's files are not ready for Kafka.
+/// While the node runs, the files in its log directories may be incomplete for Apache Kafka. Each log directory
+/// therefore contains a *guard*, a subdirectory that prevents Kafka from starting there.
+///
+/// At shutdown the node transfers leadership, closes the logs, writes the clean shutdown marker, and finally removes
+/// the guards.
 public final class BrokerServer: Sendable {
     let node: Node
     let shards: [LoopBound<Shard>]

@@ -4,8 +4,10 @@ internal import Model
 internal import ServerCore
 internal import Telemetry
 
-/// The monitor that tracks whether another process uses this broker's ID (docs/design/replication.md). It reports a
-/// conflict in the server log, in a metric and in DescribeCluster responses. Confined to the quorum loop.
+/// Tracks whether another process uses this broker's ID (docs/design/replication.md). The monitor reports such a
+/// conflict in the server log, in a metric and in DescribeCluster responses.
+///
+/// Use the monitor only on the event loop that runs Raft and the broker's heartbeats.
 struct BrokerIDConflictMonitor {
     /// How long registrations must be rejected before the broker reports a conflict that the controller has not
     /// confirmed, as with an Apache Kafka controller. This exceeds Kafka's default session timeout.

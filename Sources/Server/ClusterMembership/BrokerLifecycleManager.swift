@@ -10,16 +10,18 @@ internal import Telemetry
 internal import Wire
 internal import WireMessages
 
-/// The manager of the broker's cluster membership, like Kafka's `BrokerLifecycleManager`. The broker registers, sends
-/// heartbeats, is unfenced once it has caught up, and performs a controlled shutdown. Confined to the quorum loop.
+/// Manages the broker's cluster membership, like Kafka's `BrokerLifecycleManager`. The broker registers, sends
+/// heartbeats, is unfenced once it has caught up, and performs a controlled shutdown. Use this class only on the event
+/// loop that runs Raft.
 ///
 ///     starting ── registered ─▶ recovery ── unfenced ─▶ running ── shutdown ▶ pendingControlledShutdown
 ///        ▲                         │                        │                       │ may stop
 ///        └──── registration lost ──┴────────────────────────┘                       ▼ shuttingDown
 ///
-/// Heartbeats are sent at a fixed interval on a dedicated connection, so that slow requests cannot delay them. Each
-/// successful heartbeat extends the broker's lease. A broken connection is replaced immediately, because the controller
-/// fences the broker after a short grace period.
+/// Each successful heartbeat extends the broker's lease: the period in which the broker can assume that it still leads
+/// its partitions. Heartbeats are sent at a fixed interval on a dedicated connection, so that slow requests cannot
+/// delay them. If that connection breaks, the controller fences the broker after a short grace period, so the manager
+/// reconnects immediately.
 package final class BrokerLifecycleManager {
     /// The supported BrokerRegistration versions. Version 4 is the first that can report a feature whose minimum level
     /// is 0.

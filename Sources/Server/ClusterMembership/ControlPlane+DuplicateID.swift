@@ -10,9 +10,11 @@ extension ControlPlane {
     /// the same node ID (docs/design/replication.md). Two processes that act as the same voter would break Raft's
     /// majorities.
     ///
-    /// The node's broker keeps trying to register, so that the active controller keeps reporting the duplicate ID.
-    /// Outside the quorum, the node does not learn which voter is the active controller. This method therefore points
-    /// the broker to the next voter whenever `hasReachedController` is false.
+    /// The node's broker keeps trying to register, so that the active controller keeps reporting the duplicate ID. But
+    /// the node no longer learns from Raft which voter is the active controller, so the broker tries the voters in
+    /// turn.
+    ///
+    /// - Parameter hasReachedController: If false, the broker switches to the next voter.
     func isolateDuplicateController(hasReachedController: Bool) {
         guard controller != nil else { return }
         snapshots.stop()

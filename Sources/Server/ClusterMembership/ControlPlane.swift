@@ -150,8 +150,9 @@ package final class ControlPlane {
         }
     }
 
-    /// Enables the check that this node was restored from a backup in the same way as the rest of the cluster
-    /// (`RestorePlanCheck`). The check stops the node if the restore point or the replica placement differs.
+    /// Enables a check for nodes that were restored from a backup (`RestorePlanCheck`). All nodes of a cluster must
+    /// have been restored with the same restore point and the same replica placement. If this node's values differ from
+    /// the cluster's values, the check stops the node.
     ///
     /// - Parameter bootstrap: The metadata records that contain this node's restore point and replica placement.
     package func checkRestorePlan(in bootstrap: [MetadataRecord]) {

@@ -6,11 +6,12 @@ internal import Telemetry
 internal import Wire
 internal import WireMessages
 
-/// The channel for this node's requests to the active controller, like Kafka's `NodeToControllerChannelManager`.
-/// Confined to one event loop.
+/// The channel for this node's requests to the active controller, like Kafka's `NodeToControllerChannelManager`. Use
+/// the channel on only one event loop.
 ///
-/// A request waits until a controller is known and is sent once. It fails if the connection breaks or the controller
-/// changes. The outcome is then unknown, and the caller decides whether to retry.
+/// The channel queues requests while the active controller is unknown, and sends each request only once. A request
+/// fails if the connection breaks or the controller changes. In that case, the controller may or may not have handled
+/// the request, and the caller decides whether to retry.
 final class ControllerChannel {
     /// The maximum number of requests that can wait for a controller to become known.
     static let waitingMax = 1_000

@@ -41,7 +41,8 @@ package struct PeerReachabilityReport: Equatable {
 /// it responds. A broker with stalled storage uses the field to test whether the controller can still commit
 /// (`StallFencing`).
 ///
-/// Apache Kafka's controllers ignore the field. However, they commit a no-op record twice a second anyway.
+/// Apache Kafka's controllers ignore the field. They need no such request, because they already commit a no-op record
+/// twice a second.
 package enum CommitRequest {
     package static let field = RawTaggedField(tag: 0x4d7b, data: .empty)
 }

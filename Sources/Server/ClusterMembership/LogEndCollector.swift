@@ -3,11 +3,12 @@ internal import Model
 internal import Ports
 internal import ServerCore
 
-/// The component that collects log end offsets from the shards when the controller requests them for a leader election,
-/// and holds them for the next heartbeat (decision 0138). Confined to the quorum loop.
+/// Collects the log end offsets that the controller has requested for a leader election (decision 0138). The collector
+/// gets the offsets from the event loops that own the partitions, and keeps them until the broker's next heartbeat
+/// reports them. Confined to the event loop that runs Raft and the heartbeats.
 ///
-/// The broker does not retry a lost report, because the controller repeats its request in every heartbeat response
-/// until the report arrives.
+/// The broker does not resend the offsets if that heartbeat is lost, because the controller repeats its request in
+/// every heartbeat response until it receives them.
 final class LogEndCollector {
     private let node: Node
     private let loop: any EventLoop

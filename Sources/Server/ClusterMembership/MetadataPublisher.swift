@@ -73,9 +73,9 @@ package final class MetadataPublisher {
     private var hasNewCredentials = true
     /// The end offset and epoch that the local metadata log had at startup.
     ///
-    /// The broker's event loops start with the SCRAM credentials from the whole local log. The publisher then replays
-    /// that log, and so passes through older versions of the credentials. The publisher must not send credentials to
-    /// the event loops until the replay has reached this position.
+    /// At startup, the broker's event loops get the newest SCRAM credentials in the local log. The publisher then
+    /// replays the same log. Until the replay reaches this position, the publisher's credentials may be older than the
+    /// credentials of the event loops, so the publisher must not send them.
     var storedEnd = OffsetAndEpoch(offset: .zero, epoch: .zero)
     /// True once the replay has reached `storedEnd`, the position at which the local metadata log ended at startup.
     ///

@@ -3,8 +3,8 @@ internal import Model
 
 /// A state machine that decides when a node probes each of its peers, and whether a peer is reachable.
 ///
-/// The driver calls `tick` once per `tickInterval`. The state machine counts ticks instead of reading the time, so a
-/// pause of this process does not make its peers appear unreachable.
+/// The owner of the state machine must call `tick` once per `tickInterval`. The state machine measures time by counting
+/// these calls. No calls happen while this process is paused, so a pause does not make the peers appear unreachable.
 struct PeerProbeSchedule {
     /// The identity of a probed broker or voter. A broker's identity includes its broker epoch, so its probe results
     /// are discarded when it registers again. A voter has no epoch.
@@ -16,9 +16,9 @@ struct PeerProbeSchedule {
     private struct State {
         /// The number of ticks since the first probe that has not succeeded, or nil after a successful probe.
         var failingTicks: Int?
-        /// The number of ticks, out of `failingTicks`, in which a probe was connected to the peer and waited for a
-        /// response. Such a peer is probably just overloaded, so these ticks do not count toward declaring the peer
-        /// unreachable.
+        /// The number of timer ticks in which the peer had accepted a probe's connection, but had not responded yet.
+        /// Such a peer is probably just overloaded. These ticks are included in `failingTicks`, but do not count toward
+        /// the timeout after which the peer is declared unreachable.
         var waitingTicks = 0
         /// The number of ticks since the last probe started.
         var ticksSinceProbe = PeerProbeSchedule.ticksBetweenProbes

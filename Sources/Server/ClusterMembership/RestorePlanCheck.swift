@@ -18,8 +18,11 @@ struct RestorePlanCheck {
         }
     }
 
-    /// Returns an error message if this node was restored from a different restore point or with a different replica
-    /// placement than the cluster in `image`. The node must then stop. Returns nil if the node may apply `image`.
+    /// Compares this node's restore plan (the restore point and the replica placement) with the cluster's restore plan,
+    /// which is stored in `image`.
+    ///
+    /// - Returns: An error message if the two plans differ. The node must then stop. Nil if the plans are equal or if
+    ///   either plan is missing.
     func mismatch(in image: MetadataImage) -> String? {
         guard let ownPlan,
             let plan = image.config(RestoreSettings.planName, of: ConfigResource(.broker, "")),

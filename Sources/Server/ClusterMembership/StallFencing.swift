@@ -14,10 +14,10 @@ enum StallFencing: Equatable {
     case committed
     case requestingFence
 
-    /// Updates the state with the result of a check for stalled storage.
+    /// Updates the state after the broker has checked whether its storage is stalled.
     ///
-    /// - Parameter isFenced: True if the broker is already fenced. While its storage is stalled, such a broker asks to
-    ///   stay fenced, without first testing whether the controller can commit metadata changes.
+    /// - Parameter isFenced: True if the broker is already fenced. A fenced broker with stalled storage goes directly
+    ///   to `requestingFence`, so that it stays fenced.
     mutating func storageChecked(isStalled: Bool, isFenced: Bool, hasActivePeer: Bool) {
         if isStalled, isFenced || self == .requestingFence {
             self = .requestingFence
@@ -28,12 +28,13 @@ enum StallFencing: Equatable {
         }
     }
 
-    /// Records that the controller has committed the test record that this broker requested in a heartbeat.
+    /// Records that the controller has shown that it can still commit metadata.
     ///
-    /// A broker with stalled storage requests this test before it asks to be fenced. The test shows that the
-    /// controller's own disks are not stalled too, so that the fencing can take effect promptly.
+    /// Before a broker with stalled storage asks to be fenced, it asks the controller to commit a metadata record as a
+    /// test. If the controller's disks were stalled too, the broker would be fenced only after the stall had ended,
+    /// which would prolong the outage. Call this method when the test has succeeded.
     ///
-    /// - Returns: True if the caller must now check again whether the storage is stalled.
+    /// - Returns: True if the caller must now check again whether the broker's storage is stalled.
     mutating func commitConfirmed() -> Bool {
         guard self == .requestingCommit else { return false }
         self = .committed

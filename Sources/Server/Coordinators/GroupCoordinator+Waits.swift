@@ -26,8 +26,8 @@ extension GroupCoordinator {
             case .share: .shareGroupHeartbeat
             case .streams: .streamsGroupHeartbeat
             }
-        // The group's name is a separate field and is not part of `cause`, because users without the DESCRIBE
-        // permission on the group must not see the name.
+        // Log the group's name only in the field `group`, and keep the name out of the text in the field `cause`.
+        // Health reports show that text, and their readers may lack the DESCRIBE permission on the group.
         context.node.log.write(
             .warn, "requestStalled", peer: "\(api)",
             [

@@ -37,12 +37,12 @@ public struct ClusterMirrorBackend: Sendable {
     }
 }
 
-/// The component that applies the state of cluster mirrors to the replicas and group coordinators of one shard
-/// (decision 0380). A shard is the part of a broker that runs on one event loop.
+/// Applies the state of cluster mirrors to the replicas and group coordinators of one shard (decision 0380). A shard is
+/// the part of a broker that runs on one event loop.
 ///
-/// The manager periodically determines the remaining work from the metadata image and the logs alone. Work that has
-/// failed is therefore retried until it succeeds. This periodic pass does not run while the cluster has no mirrored
-/// topic.
+/// While the cluster has mirrored topics, the manager periodically compares each topic's mirror state in the metadata
+/// with the local logs, and takes any step that is still missing. For example, it truncates a log for a failover. If a
+/// step fails, the next comparison finds that the step is still missing, and the manager retries it.
 package final class MirrorManager {
     private static let idleInterval = Duration.seconds(1)
     /// The interval between the manager's passes over the mirrored topics while a failover or a failback is in
@@ -104,8 +104,10 @@ package final class MirrorManager {
         return (0..<count).compactMap { replicaManager.partitions[PartitionKey(id, $0)] }
     }
 
-    /// Passes the changed states of mirrored topics to the replicas. The shard calls this method before it applies the
-    /// partition changes of the same update, because a replica must know the mirror's phase when it is elected.
+    /// Passes the new mirroring state of each topic that a metadata update has changed to the topic's local replicas.
+    ///
+    /// Call this method before applying the partition changes of the same update. The update may elect a local replica
+    /// as leader, and a new leader must already know whether its topic is being mirrored or is failing over.
     package func metadataChanged(_ delta: MetadataDelta, isReload: Bool) {
         var resources = delta.configs.elements.filter { $0.kind == .clusterMirror }
         if isReload {

@@ -112,8 +112,9 @@ final class MirroredOffsetWriter {
         let isFinal = state.phase == .stopping
         let hasMembers = coordinator.stateMachine.rejectsOffsetsOfNonMembers(id)
         if hasMembers { groupsWithMembers[topic.id, default: []].append(id) }
-        // Do not overwrite the offsets of a group that has members in this cluster, except during the failover. The
-        // writer tries again when the group is empty.
+        // If the consumer group has members in this cluster, do not overwrite its offsets with the source cluster's
+        // offsets, and try again once the group is empty. Ignore the members only while the topic is failing over to
+        // this cluster (`isFinal`).
         guard isFinal || !hasMembers else { return pass.isSuccessful = false }
         var request = OffsetCommit(id, MemberIdentity(""))
         for wanted in group.partitions where state.partitions.indices.contains(Int(wanted.index)) {
@@ -122,12 +123,13 @@ final class MirroredOffsetWriter {
             if let current {
                 let offset = current.offset.rawValue
                 if offset == wanted.offset, current.metadata == wanted.metadata { continue }
-                // Keep the offset that an active group has committed in this cluster, if all of the following hold:
+                // Do not overwrite the committed offset of an active group if all of the following hold:
                 // - The offset is above the offset that was copied from the source cluster.
                 // - The offset is not beyond the point at which the failover truncates the log.
-                // - The offset is above `sharedEndOffset`, where an earlier failback found the two clusters' logs to
-                //   diverge. A commit at or below that point is unsafe to keep: the failback may have removed the
-                //   output records that the application wrote together with the commit.
+                // - The offset is above `sharedEndOffset`, the point at which the two clusters' logs diverged.
+                //
+                // The last condition matters after a failback, which removes the records that only this cluster had. An
+                // older commit could make the application skip input whose output the failback has removed.
                 let cut = state.partitions[Int(wanted.index)]
                 let isOwnProgress = offset > max(wanted.offset, cut.sharedEndOffset)
                 if hasMembers, isOwnProgress, offset <= cut.endOffset { continue }
@@ -137,23 +139,23 @@ final class MirroredOffsetWriter {
             (entry.offset, entry.metadata) = (Offset(wanted.offset), wanted.metadata)
             request.entries.append(entry)
         }
-        // Submit the offset commit even if it has no entries. The mirror must not treat the group's offsets as written
-        // before they are replicated. An empty commit waits for that replication, because the coordinator responds only
-        // after the group's earlier writes are replicated.
+        // Submit the request even if it is empty because the coordinator already has all the offsets. These offsets may
+        // not be replicated yet, and the mirror must wait until they are. The coordinator responds to an empty request
+        // only after the group's earlier writes are replicated.
         commit(request, with: coordinator, in: pass)
     }
 
-    /// Moves the consumer groups back to the offsets at which the mirror truncates the logs. Only committed offsets
-    /// beyond the truncation offset are changed. New records reuse the truncated offsets, so the groups would otherwise
-    /// skip the new records.
+    /// Lowers each committed group offset that lies beyond the end of a truncated log to that log's new end offset.
+    /// After the mirror truncates a log, new records reuse the removed offsets. A consumer group that kept its higher
+    /// committed offset would skip these records.
     private func lowerOffsetsBeyondCut(
         of topic: TopicImage, _ state: MirroredTopicState, in pass: Pass
     ) {
-        // Choose the commit time of the lowered offsets. Normally it is the current time (nil). During a failback,
-        // which mirrors the topic back to this cluster, use the start time of the failback instead.
+        // Choose the commit time to store with the new group offsets. Normally this is the current time (nil).
         //
-        // `rewindDivergentOffsets` runs later in the failback, and may have to lower the same offsets further. That
-        // method ignores all offsets that were committed after the start of the failback.
+        // During a failback (when the topic is mirrored back to this cluster), store the failback's start time instead.
+        // A later step of the failback, `rewindDivergentOffsets`, may need to move the same groups back further. That
+        // step would skip an offset whose commit time is after the start of the failback.
         let isDivergent = state.phase == .logTruncation && state.failbackTimeMs >= 0
         let time = isDivergent ? Timestamp(state.failbackTimeMs) : nil
         moveOffsets(of: topic, state, time: time, in: pass) { _, index, current in
@@ -192,7 +194,8 @@ final class MirroredOffsetWriter {
         }
     }
 
-    /// Replaces each committed offset of a topic for which `target` returns a new offset.
+    /// Changes the offsets that consumer groups have committed for `topic`. This method calls `target` for each
+    /// committed offset, and commits the result as the new offset. If `target` returns nil, the offset stays unchanged.
     ///
     /// - Parameter time: The commit time of the new offsets, or nil for the current time.
     private func moveOffsets(

@@ -36,9 +36,9 @@ package final class PartitionGauges {
     /// The number of gauge refreshes between log size updates, which are costly because they sum over all segments.
     private static let roundsBetweenSizes = 10
     private var round = 0
-    /// A newly elected leader of a tiered topic first compares its log with the remote segments. This constant limits
-    /// how long that comparison can take before the metrics and the health checks report the log as unusable. The unit
-    /// is the interval between two updates of the gauges.
+    /// The number of gauge refreshes for which a newly elected leader of a tiered topic is allowed to wait before it
+    /// leads. During this wait, the leader compares its log with the remote segments. If the comparison takes longer,
+    /// the metrics and the health checks report the log as unusable.
     private static let remoteCheckRoundsMax = 30
     /// For each partition whose log is currently unusable, the number of consecutive refreshes of the gauges during
     /// which that log has been unusable.

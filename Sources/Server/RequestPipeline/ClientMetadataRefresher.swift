@@ -7,10 +7,11 @@ internal import Telemetry
 /// Makes one shard's clients refresh their metadata after the controller has replaced a frozen leader
 /// (docs/design/replication.md).
 ///
-/// The connections to a frozen broker stay open, so its clients keep waiting until their requests time out. A client
-/// refreshes its metadata sooner if any of its connections closes. This shard therefore disconnects each librdkafka
-/// client that has used an affected topic, once. It does not disconnect the Java producer or Sarama, because a refresh
-/// would stall their healthy partitions too.
+/// A frozen broker stops responding but keeps its connections open, so its clients wait until their requests time out.
+/// A client refreshes its metadata sooner if its connection to any broker closes. This shard therefore closes the
+/// connections of the librdkafka clients that have used a topic whose leader was replaced. Each client is disconnected
+/// only once. The Java producer and Sarama stay connected, because a disconnect would make them stall on the partitions
+/// of healthy brokers too.
 ///
 /// The shard waits briefly for a producer's next Produce request, and closes the connection without processing that
 /// request. This has two advantages:

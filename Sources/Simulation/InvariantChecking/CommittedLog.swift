@@ -53,15 +53,15 @@ struct CommittedLog {
         ends.append((epoch, end))
     }
 
-    /// Handles a high watermark that lies inside an offset gap of a mirrored log. `range` holds the newly committed
-    /// offsets. If the leader's `log` has a gap at the end of `range`, this method counts the offsets in the gap as
-    /// committed too. Call this method before appending the batches in `range`.
+    /// Extends this committed log to the new high watermark, if that high watermark lies inside an offset gap of the
+    /// leader's mirrored `log`. `range` holds the newly committed offsets, and ends at the high watermark. Call this
+    /// method before appending the batches in `range`.
     ///
-    /// Such a high watermark can arise as follows:
+    /// A high watermark inside a gap can arise as follows:
     ///
     /// 1. A follower fetches some records from the leader.
     /// 2. The source cluster removes these records by compaction.
-    /// 3. A new leader copies the compacted log, and gets a gap in place of the records.
+    /// 3. A new leader copies the source cluster's compacted log, and gets a gap in place of the records.
     /// 4. The high watermark advances only to the follower's log end offset, which lies inside the gap.
     mutating func includeMirroredGap(atEndOf range: Range<Offset>, in log: OnDiskLogView) {
         let gapStart = log.fingerprints(in: range).last?.nextOffset ?? range.lowerBound
@@ -104,9 +104,9 @@ struct CommittedLog {
 
     /// Discards the committed records from `offset` on, as if they had never been written.
     ///
-    /// This method differs from `forget(from:)` only for a compacted log. Suppose that a discarded record has the same
-    /// key as an older record. After `forget(from:)`, the checker accepts that compaction has removed the older record.
-    /// After this method, the discarded record no longer justifies that removal.
+    /// This method differs from `forget(from:)` only for a compacted log. Suppose that a key has two records, and the
+    /// newer record is discarded. After `forget(from:)`, a replica is allowed to lack the older record, because
+    /// compaction may have removed it. After this method, the replica must still have the older record.
     mutating func rewind(to offset: Offset) {
         forget(from: offset)
         records = records?.withoutForgottenKeys

@@ -24,18 +24,19 @@ struct CommittedRecords {
 
     /// Discards the records from `offset` on.
     ///
-    /// This method deliberately leaves `newest` unchanged. A discarded record may already have caused a replica's
-    /// compaction to remove earlier records with the same key. The checker must not report these earlier records as
-    /// lost.
+    /// This method deliberately does not update `newest`, which stores the latest offset of each key. Suppose that a
+    /// key has two records, and this method discards the newer record. A replica may already have removed the older
+    /// record by compaction. The unchanged entry in `newest` keeps the checker from reporting the older record as lost.
     mutating func forget(from offset: Offset) {
         records.removeSubrange(firstIndex(from: offset)...)
     }
 
-    /// A copy of these committed records in which the records that `forget(from:)` has discarded have no effect.
+    /// A copy of these committed records in which the latest offset of each key is computed again from the remaining
+    /// records.
     ///
-    /// For example, a key has two records, and `forget(from:)` discards the newer record. `self` still allows a replica
-    /// to lack the older record, because compaction may have removed it. The copy requires the replica to have the
-    /// older record.
+    /// For example, a key has records at offsets 3 and 7, and `forget(from:)` discards offset 7. The original still
+    /// treats 7 as the key's latest offset, so it accepts a log in which compaction has removed offset 3. The copy
+    /// treats 3 as the latest offset, so it requires the log to contain that record.
     var withoutForgottenKeys: CommittedRecords {
         var result = CommittedRecords()
         result.append(records)
@@ -74,9 +75,11 @@ struct CommittedRecords {
             .allSatisfy(mayBeRemoved)
     }
 
-    /// Returns true if compaction may remove the record. The result is always true for tombstones and transactional
-    /// records, whose removal depends on the time and on the transaction's outcome. The checks of `read_committed`
-    /// consumers cover those records instead.
+    /// Returns true if compaction is allowed to remove the record.
+    ///
+    /// The method always returns true for tombstones and transactional records. An exact answer for these records would
+    /// depend on the time and on the transaction's outcome. The simulation verifies these records separately, by
+    /// checking what `read_committed` consumers receive.
     private func mayBeRemoved(_ record: RecordFingerprint) -> Bool {
         record.value == nil || record.isTransactional
             || record.key.flatMap { newest[$0] }.map { $0 > record.offset } ?? false

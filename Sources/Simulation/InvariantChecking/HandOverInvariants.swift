@@ -41,8 +41,9 @@ struct HandOverInvariants {
         return problemOfEpochs(disk.bytes(of: "\(path)/leader-epoch-checkpoint"), all.prefix(count))
     }
 
-    /// Returns the reason why a log directory is not ready for Apache Kafka, or nil. Only the durable state counts,
-    /// because the directory must stay ready after a power loss.
+    /// Returns the reason why an Apache Kafka broker could not safely take over the log directory, or nil if it could.
+    /// The check considers only data that has been synced to disk, because the takeover must also be safe after a power
+    /// loss.
     private func problemOfDirectory(at path: String, on disk: SimulatedDisk, of node: BrokerID)
         -> String?
     {

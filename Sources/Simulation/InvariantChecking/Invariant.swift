@@ -55,8 +55,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     case isrIsAsCommitted
     /// A record is durable on every ISR member at the moment the leader commits it.
     case committedIsDurable
-    /// If a replica keeps a batch in memory, the replica acknowledges that batch only if it is also in a synced segment
-    /// or in a journal entry that the journal still retains. Every acknowledged record therefore survives `kill -9`.
+    /// Every batch that a replica has acknowledged is in a synced segment file or is still in the write-ahead journal.
+    /// No acknowledged batch exists only in memory, so every acknowledged record survives `kill -9`.
     case acknowledgedIsInAFile
     /// Every batch that a replica counts as durable is in a synced segment, or in a journal entry that the journal
     /// still retains.
@@ -76,13 +76,13 @@ public enum Invariant: String, CaseIterable, Sendable {
     case replicasKeepTheirLogs
     /// A restarted replica durably sets aside the records that it had at startup before it truncates them.
     case truncatedRecordsAreSetAside
-    /// Log recovery reports no data loss for a log that has suffered only crashes and power losses.
+    /// If a log has suffered only crashes and power losses, log recovery must not report that the log has lost data.
     ///
-    /// The other invariants would not detect a false report. The report only stops the replica from becoming the
-    /// leader, so clients still see all records.
+    /// A false report would keep the replica from becoming the leader. Clients would still see all records, so no other
+    /// invariant would detect the mistake.
     ///
-    /// This invariant does not apply to a mirrored, compacted partition after an unclean election, because the
-    /// truncation of a follower's compacted log can cause a real loss.
+    /// This invariant does not apply to a mirrored, compacted partition after an unclean election. In that case, a
+    /// follower can really lose data when it truncates its compacted log.
     case intactLogsAreWhole
     /// A new leader has every record that was below an earlier high watermark.
     case leaderIsComplete
@@ -136,8 +136,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     case uncleanElectionKeepsUploads
     /// A replica whose remote segments are missing from the metadata topic neither uploads nor deletes segments.
     case lostMetadataStopsTiering
-    /// A new cluster that takes over the tiered storage bucket serves every record that is only in the bucket, and
-    /// serves no aborted record.
+    /// After a new cluster has taken over the tiered storage bucket, consumers of that cluster can read all records
+    /// that exist only in the bucket. They receive no aborted records.
     case attachedTopicsAreComplete
     /// The metadata topic has three replicas, of which two must be in sync (KAFKA-19858).
     case metadataTopicIsReplicated
@@ -176,9 +176,9 @@ public enum Invariant: String, CaseIterable, Sendable {
     case viewsDoNotDependOnTheLeader
     /// After DeleteRecords has succeeded, no leader and no replica in the ISR or the ELR has the deleted records.
     case deletedRecordsStayDeleted
-    /// After a recovery of the controller quorum, a broker deletes no committed record until an operator confirms the
-    /// recovery. The broker may remove records from a log only if it keeps them elsewhere on disk
-    /// (docs/design/quorum.md).
+    /// After the controller quorum has been recovered from a surviving copy of the metadata, brokers keep all committed
+    /// records on disk until an operator confirms the recovery. If a broker must remove records from a log during this
+    /// time, it saves them in other files (docs/design/quorum.md).
     case deletionsWaitForConfirmation
     /// Every restore point of a backup can be restored, and passes the checks of `RestoreChecker`.
     case backupsAreRestorable

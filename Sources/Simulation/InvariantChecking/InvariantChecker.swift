@@ -229,8 +229,8 @@ public final class InvariantChecker {
         return state?.hadUncleanElection == true
     }
 
-    /// Returns true if a replica of the partition has become the leader while its log still needed a rebuild because it
-    /// had missed a compaction.
+    /// Returns true if a replica with an outdated log has ever become the partition's leader. A log is outdated if
+    /// compaction removed tombstones or transaction markers before the replica could fetch them.
     package func hadOutdatedLeader(in topicPartition: TopicPartition) -> Bool {
         let state = metadata.key(of: topicPartition).flatMap { partitions.partitionStates[$0] }
         return state?.hadOutdatedLeader == true

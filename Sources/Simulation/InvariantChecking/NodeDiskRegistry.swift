@@ -26,9 +26,9 @@ final class NodeDiskRegistry {
     func markFsyncIgnored(_ node: BrokerID) {
         nodesIgnoringFsync.insert(node)
         guard let disk = disks[node] else { return }
-        // From now on, the node's unsynced journal entries count as durable too. Each cached `OnDiskLogView` of the
-        // node still refers to an `OnDiskJournalView` that shows only synced entries, so replace that reference. Keep
-        // the `OnDiskLogView` itself, because it also holds the batches that the node has only in memory.
+        // The node's unsynced journal entries now count as durable too. The cached views of the node's logs still show
+        // only the synced journal entries, so give each log view a new journal view. Do not discard the log views,
+        // because they also hold the batches that the node has only in memory.
         for (key, log) in logs where key.node == node && key.directoryID == nil && !key.isDurable {
             log.journal = journal(on: disk, for: key)
         }
@@ -138,8 +138,8 @@ final class NodeDiskRegistry {
         }
     }
 
-    /// Returns all logs of a partition in all log directories of the node. A node sometimes moves records out of a log
-    /// into a separate store instead of deleting them. The result also includes these stores.
+    /// Returns all logs of a partition in all log directories of the node. The result includes the set-aside logs, in
+    /// which the node keeps removed records so that an operator can export them.
     func allLogs(of node: BrokerID, _ partition: TopicPartition) -> [OnDiskLogView] {
         let parents = (disks[node]?.paths ?? []).map {
             $0.split(separator: "/", omittingEmptySubsequences: false).dropLast()

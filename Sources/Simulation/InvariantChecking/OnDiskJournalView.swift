@@ -7,8 +7,8 @@ internal import SimulatedIO
 /// The checker's view of the journal entries of one log directory that would survive a power loss. It is updated
 /// incrementally.
 final class OnDiskJournalView {
-    /// A record batch that the journal still retains. The journal writes and syncs several entries together, and
-    /// `groupPosition` is the journal position of the write that contained this batch.
+    /// A record batch that is still in the journal. One write to the journal can contain several batches.
+    /// `groupPosition` is the position in the journal of the write that contained this batch.
     struct Batch {
         let groupPosition: Int
         let view: RecordBatchView
@@ -37,9 +37,10 @@ final class OnDiskJournalView {
         self.directory = directory
     }
 
-    /// Returns the batches that a journal replay would write to one log, limited to the batches that overlap `range`.
+    /// Returns the batches that recovery would copy from the write-ahead journal into one log. The result contains only
+    /// the batches that overlap `range`.
     ///
-    /// - Parameter head: The header of the log's manifest file, which contains the log's ID.
+    /// - Parameter head: Identifies the log, and gives the offset at which recovery starts to copy batches.
     func batches(ofLogWith head: ManifestHead, in range: Range<Offset>) -> [Batch] {
         refresh()
         let all = batches[LogKey(id: head.logID.uuid, generation: head.generation)] ?? []

@@ -38,17 +38,21 @@ final class OnDiskLogView {
     private let depth: ContentView
     /// The view of the log directory's journal. The registry replaces this view when the disk starts to ignore fsync.
     var journal: OnDiskJournalView?
-    /// A cache of the decoded header of the log's manifest file. The header is decoded from the file's durable bytes,
-    /// which would survive a power loss, or from its written bytes if the disk ignores fsync. `file` and `version`
-    /// record which file was decoded, and which version of that file.
+    /// A cache of the decoded header of the log's manifest file. `file` and `version` identify the file contents that
+    /// were decoded.
+    ///
+    /// Normally, the view decodes only the bytes that would survive a power loss. If the simulated disk ignores fsync,
+    /// the view decodes the bytes that were last written instead.
     private var manifest: (file: DiskFile, version: Int, head: ManifestHead?)?
     private var directory: DiskDirectory?
     private var version: Int?
     private var segments: [SegmentFingerprints] = []
     /// The segments that `refresh` must parse again. Closed segments change too, for example in a journal replay.
     private var changedSegments: [SegmentFingerprints] = []
-    /// The batches that the simulated server buffered in memory for this log, and the partition directory that held the
-    /// log. Both values are from the checker's last observation of the log.
+    /// The batches that the simulated broker holds in memory for this log, as last passed to `setTail`.
+    ///
+    /// `directory` is the log's partition directory at the time of that call. If the directory has been replaced since,
+    /// this view ignores the batches.
     private var tail: (directory: DiskDirectory?, batches: [OnDiskJournalView.Batch]) = (nil, [])
 
     /// Creates a view of one partition's log on a simulated disk.
@@ -167,8 +171,8 @@ final class OnDiskLogView {
         let entries = ignoresSyncs ? directory?.entries : directory?.durable
         guard case .file(let file)? = entries?[PartitionLog.manifestName] else { return [] }
         if ignoresSyncs || manifest?.file !== file || manifest?.version != file.durableVersion {
-            // If the header of the manifest file is damaged, keep using the last valid header, because a journal replay
-            // also writes to a log whose manifest is damaged.
+            // The broker replays the journal into a log even if the log's manifest file is damaged. To model this, fall
+            // back to the last valid header of the manifest file if the current header cannot be decoded.
             let lastValid = manifest?.file === file ? manifest?.head : nil
             let content = ignoresSyncs ? file.content : file.durableContent
             manifest = (file, file.durableVersion, Self.head(in: content) ?? lastValid)
@@ -328,8 +332,9 @@ final class OnDiskLogView {
         }
     }
 
-    /// Creates an unparsed `SegmentFingerprints` object for the segment file in `row`, and starts to observe that file.
-    /// Whenever the file changes, the object is marked as needing to be parsed again.
+    /// Creates the object that will hold the batch fingerprints of one segment file. The object starts out empty, and
+    /// `parse` fills it later. Whenever the file changes, an observer marks the object so that `parse` reads the
+    /// changed bytes again.
     private func observe(_ row: SegmentFileIndex.Row) -> SegmentFingerprints {
         let segment = SegmentFingerprints(row)
         let markChanged = { [weak self, weak segment] (position: Int) in

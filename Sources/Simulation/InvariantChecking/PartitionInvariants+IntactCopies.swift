@@ -26,8 +26,9 @@ extension PartitionInvariants {
         guard !track.isVolatile, !track.corruptReplicas.contains(node),
             !track.removedReplicas.contains(node), before.directory == after.directory
         else { return }
-        // Skip the check if the topic was deleted and then recovered after `before` was recorded. A broker may be
-        // unable to recover the deleted log, so the replica is allowed to start again with an empty log.
+        // Skip the check if the topic has been deleted and undeleted since the observation `before`. The broker may
+        // have been unable to restore its copy of the deleted log. In that case, the replica correctly starts again
+        // with an empty log.
         if let deleted = track.deletedAtEpoch, before.partitionEpoch <= deleted { return }
         // If the node's disk was replaced or restored, only its own high watermark shows which records it has.
         let replicated = exempted.contains(node) ? .zero : track.replicatedEnds[node] ?? .zero
@@ -36,12 +37,12 @@ extension PartitionInvariants {
             track.divergedReplicas[node] ?? Offset(.max))
         let start = max(after.logEndOffset, track.committed.start)
         guard start < intactEnd else { return }
-        // The replica seems to have truncated committed records. Do not report a violation if compaction explains the
-        // missing offsets, as follows:
+        // The replica had committed records up to `intactEnd`, but its log now ends below that offset. This is not a
+        // violation if the following has happened:
         //
-        // 1. Compaction removes the batches just below `intactEnd`.
-        // 2. An unclean election makes the replica truncate its log at `intactEnd`.
-        // 3. The log now ends at its last remaining batch, which is below `intactEnd`.
+        // 1. Compaction removed the batches just below `intactEnd`.
+        // 2. After an unclean election, the replica correctly truncated its log at `intactEnd`.
+        // 3. The truncation moved the log end back to the last remaining batch, which ends below `intactEnd`.
         if intactEnd == track.divergedReplicas[node], after.logEndOffset > after.logStartOffset,
             track.committed.records?.mayAllBeRemoved(in: start..<intactEnd) == true
         {

@@ -34,11 +34,12 @@ extension PartitionInvariants {
                 epochStart: status.newestEpochStart ?? status.logEndOffset, keptEnd: keptEnd))
     }
 
-    /// Updates the offset below which a follower's records are known to be durable (`followedEnds`).
+    /// Updates `followedEnds`, which stores for each follower the offset below which its records are known to be on
+    /// disk.
     ///
-    /// `before` and `after` are two observations of the follower. If the follower's log has grown between them, the
-    /// follower has fetched again. A follower syncs its log before each fetch, so the follower has synced all records
-    /// below the high watermark in `before`.
+    /// `before` and `after` are two observations of the same follower. If its log has grown between them, the follower
+    /// has sent a fetch. A follower syncs its log before each fetch, so the records that it had in `before` are now on
+    /// disk. This method counts only the committed records, which end at the high watermark in `before`.
     func recordFollowedEnd(
         from before: PartitionCheckState.ReplicaObservation,
         to after: PartitionCheckState.ReplicaObservation, on node: BrokerID,
@@ -56,14 +57,14 @@ extension PartitionInvariants {
     ) {
         guard !exempted.contains(leader) else { return }
         let inSyncEnd = track.replicatedEnds[leader] ?? .zero
-        // The new leader must still have the records that it replicated earlier, even while it was outside the ISR
-        // (`followedEnds`). However, a reassignment or a topic deletion may have removed the broker's log since then.
-        // After such an event, ignore `followedEnds`.
+        // The new leader must still have all records that it has replicated as a follower. This includes the records
+        // that it replicated while it was outside the ISR, which end at `followedEnds`. Do not require these additional
+        // records if a reassignment or a topic deletion may have removed the broker's log.
         let hasSameLog = !track.removedReplicas.contains(leader) && track.deletedAtEpoch == nil
         let replicatedEnd = max(inSyncEnd, hasSameLog ? track.followedEnds[leader] ?? .zero : .zero)
-        // Compare the contents of only those records that were committed while the new leader was still in the ISR (the
-        // records below `inSyncEnd`). The new leader is allowed to lack some later records, because the old leader may
-        // have compacted them before the new leader fetched them.
+        // Compare the records' contents only below `inSyncEnd`. These records were committed while the new leader was
+        // still in the ISR. Above that offset, the new leader was lagging, so the old leader may have removed records
+        // by compaction before the new leader could fetch them.
         var kept = track.committed
         kept.rewind(to: keptEnd)
         let loss =

@@ -184,10 +184,10 @@ final class PartitionInvariants {
 
     private func checkLossIsExplained(on node: BrokerID, _ track: PartitionCheckState) {
         guard !track.isVolatile, !exempted.contains(node), !disks.wasCorrupted(node) else { return }
-        // Allow one exception: a mirrored partition after an unclean election. Suppose that compaction has left only
-        // the newest record of a key, and the election makes a follower truncate that record. The follower now has no
-        // value for the key, although its disk is intact. It rebuilds its log, and reports lost records until it has
-        // caught up with its leader.
+        // After an unclean election, a follower of a mirrored partition can report lost records although its disk is
+        // intact. The election can make the follower truncate a key's newest record after compaction has removed the
+        // key's older records. The follower then rebuilds its log to get the key back, and reports a loss until it has
+        // caught up.
         if track.hadUncleanElection, track.committed.sourceRecords() != nil { return }
         violations.report(
             .intactLogsAreWhole,

@@ -36,9 +36,9 @@ package final class TieredStorageInvariants {
         /// True if the checker allows the segment's objects to remain in the bucket at the end of the run. The checker
         /// allows this in two cases:
         ///
-        /// - The remote log metadata may have lost the segment.
-        /// - A broker's clock was ahead when the segment was marked as deleted. The grace period before the removal of
-        ///   the objects may then start in the future.
+        /// - The remote log metadata was lost, so the brokers may no longer know that the segment exists.
+        /// - A broker's clock was ahead when the segment was marked as deleted. Brokers remove the objects only some
+        ///   time after the timestamp of that mark, and the timestamp can lie in the future.
         var mayLeak = false
 
         var isComplete: Bool { objects.count == RemoteObjectKind.allCases.count }
@@ -53,9 +53,9 @@ package final class TieredStorageInvariants {
     package private(set) var uploadCount = 0
     /// Returns true while the clock of any broker is ahead of the simulated time.
     ///
-    /// A segment that is marked as deleted in that period is allowed to remain in the bucket at the end of the run. The
-    /// reason is that a broker removes the segment only after a grace period, which starts at the time that the
-    /// broker's clock showed. Once the clock is corrected, that start time can lie in the future.
+    /// A broker first marks a remote segment as deleted, and removes the segment after a grace period. If the broker's
+    /// clock is ahead, the mark gets a timestamp in the future, so the grace period can outlast the simulation. The
+    /// invariant checks allow such a segment to remain in the bucket.
     package var isClockAhead: () -> Bool = { false }
 
     package init(_ store: SimulatedObjectStore, report: @escaping (Invariant, String) -> Void) {

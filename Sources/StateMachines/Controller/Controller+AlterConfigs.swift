@@ -48,10 +48,12 @@ extension Controller {
     /// Handles the legacy AlterConfigs request, which replaces all configs of a resource and deletes the configs that
     /// the request omits. There are three exceptions:
     ///
-    /// - The configs in which Martlet stores internal state are kept, because DescribeConfigs does not list them.
-    /// - The balancer's settings and `remote.log.storage.read.only` are kept. A client that replaces other configs
-    ///   therefore cannot change the balancer or make a bucket writable by accident.
-    /// - A value for `balancer.state` is ignored, so that a client cannot write back an outdated state.
+    /// - The configs in which Martlet stores internal state are not deleted. DescribeConfigs does not list these
+    ///   configs, so a client would not know that it has to include them.
+    /// - The balancer's settings and `remote.log.storage.read.only` are not deleted. Deleting them by accident could
+    ///   change the balancer's behavior or make a tiered storage bucket writable.
+    /// - If the request sets `balancer.state`, that value is ignored, so that a client cannot write back an outdated
+    ///   state.
     public mutating func replaceConfigs(
         _ resources: [(resource: ConfigResource, configs: [(name: String, value: String?)])],
         validateOnly: Bool, isForwarded: Bool = true

@@ -15,13 +15,11 @@ extension Controller {
     /// mirrored logs. The source cluster may have assigned higher IDs to producers whose records were never mirrored.
     /// The margin avoids reusing these IDs.
     static let failoverProducerIDMargin: Int64 = 1_000_000_000
-    /// The range of producer IDs in which the controller avoids reusing mirrored IDs. After a failover, the controller
-    /// looks at the highest producer ID in the mirrored logs. If that ID is in this range, the controller allocates
-    /// only higher IDs from then on.
+    /// After a failover, the controller allocates new producer IDs above the highest producer ID in the mirrored logs,
+    /// so that no ID is reused. It does so only if that highest ID is in this range.
     ///
-    /// A client of the source cluster can choose its own producer ID above this range. The controller does not continue
-    /// from such a high ID, because it could then run into the reserved IDs that start at
-    /// `ProducerID.firstSelfAssigned`.
+    /// A client of the source cluster can choose its own producer ID, which can be above this range. If the controller
+    /// continued from such a high ID, it could reach the reserved IDs that start at `ProducerID.firstSelfAssigned`.
     private static let skippedProducerIDs: Range<Int64> = 0..<1 << 61
     /// The highest leader epoch that a cluster mirror may request for a partition. The limit leaves enough epochs for
     /// later elections, so that the epoch cannot overflow.
@@ -116,9 +114,8 @@ extension Controller {
         applyConfigs(of: change, in: &draft)
         var epoch = change.minLeaderEpoch
         if state.phase != previous?.phase, [.stopping, .logTruncation].contains(state.phase) {
-            // The phases `stopping` and `logTruncation` both truncate the mirrored logs. A replica performs that
-            // truncation only when it is elected leader, so force an election by raising the leader epoch of every
-            // partition.
+            // The mirrored topic enters a phase in which its logs must be truncated. A replica performs that truncation
+            // only when it is elected leader. Force an election in every partition by raising the leader epoch.
             let highest = draft.highestLeaderEpoch(of: id).rawValue
             epoch = max(epoch, highest + min(Self.failoverEpochMargin, Int32.max - highest))
             if state.phase == .stopping {
@@ -127,10 +124,13 @@ extension Controller {
                 if Self.skippedProducerIDs.contains(state.maxProducerID) {
                     draft.reserveProducerIDs(upTo: state.maxProducerID)
                 } else if state.maxProducerID >= 0 {
-                    // A mirrored producer has a very high ID. The controller cannot skip past that ID, so it may later
-                    // assign the same ID to a new producer. The partition leaders must not confuse the two producers. A
-                    // leader resets its producer state if it knows a producer ID below `firstUnassignedProducerID`, so
-                    // set that field above all IDs that the controller can assign.
+                    // Normally the controller avoids reusing the producer IDs in the mirrored logs by assigning only
+                    // higher IDs from now on. Here the highest mirrored ID is too large for that, so a new producer can
+                    // get the same ID as a mirrored producer.
+                    //
+                    // The partition leaders must therefore forget the mirrored producers. A leader discards its
+                    // producer state if that state contains an ID below `firstUnassignedProducerID`. Set that field
+                    // above every ID that the controller can assign.
                     state.firstUnassignedProducerID = ProducerID.firstSelfAssigned.rawValue
                 }
             }

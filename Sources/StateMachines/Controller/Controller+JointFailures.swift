@@ -16,8 +16,8 @@ extension Controller {
     /// While the controller delays the fencing of a broker, it checks at this interval whether the delay can end.
     static let jointFailureCheckInterval = Duration.milliseconds(20)
 
-    /// Returns the brokers that may have failed together with `broker`. These are the other members of each ISR that
-    /// contains `broker`. An ISR counts only if all of its other members have missed their heartbeats.
+    /// Returns the brokers that may have failed at the same time as `broker`. The method looks for ISRs that contain
+    /// `broker` and in which every other member has missed its heartbeats. It returns the other members of these ISRs.
     func silentPeers(of broker: BrokerID, now: Instant) -> Set<BrokerID> {
         guard image.hasEligibleLeaderReplicas, let liveness = active?.liveness else { return [] }
         // Consider only Martlet brokers. An Apache Kafka broker sends heartbeats less often, so a missing heartbeat
@@ -65,10 +65,13 @@ extension Controller {
     }
 
     /// Rejects the registration of a restarted broker if all other members of one of its ISRs have missed their
-    /// heartbeats. The controller must first find out whether these members failed at the same time as the broker.
+    /// heartbeats.
     ///
-    /// The broker keeps retrying the registration. A retry succeeds once one of these members has sent a heartbeat, or
-    /// once the controller has fenced the whole ISR in one metadata change.
+    /// These members may have failed together with the broker, for example in a power loss. In that case, the
+    /// controller must remove them from the ISR together, so that every member becomes an eligible leader replica.
+    ///
+    /// The broker keeps retrying. Its registration succeeds once one of these members has sent a heartbeat, or once the
+    /// controller has fenced all members of the ISR.
     func checkNoJointFailure(with known: BrokerRegistration, now: Instant) throws(ControllerError) {
         guard !known.isFenced, !silentPeers(of: known.id, now: now).isEmpty else { return }
         throw ControllerError(

@@ -195,8 +195,9 @@ extension MetadataDraft {
         for config in layout.configs {
             append(.config(ConfigRecord(.topic, name, config.name, config.value)))
         }
-        // The controller cannot determine which log directory has the restored log, and that directory may have gone
-        // offline. Replicas on a broker with several directories are therefore created with an unassigned directory.
+        // If a broker has several log directories, the controller does not know which directory holds the restored log.
+        // The controller cannot simply pick an online directory, because the log may be in a directory that has gone
+        // offline. So give the replicas on such a broker the placeholder directory ID `unassigned`.
         let withSeveralDirectories = Set(
             layout.brokers.filter { $0.directories.count > 1 }.map { BrokerID($0.brokerID) })
         for (index, (previous, election)) in zip(layout.partitions, elections).enumerated() {

@@ -1,14 +1,17 @@
 public import Bytes
 
-/// The format of a *group*: the journal entries that are written and synced together.
+/// The on-disk format of a *group*, which is a set of journal entries that are written and synced together.
 ///
 ///     checksum: UInt32 | position: Int64 | size of the entries: UInt32 | entries
 ///
-/// These bytes are stored in `JournalSector`s, followed by unused sectors up to a multiple of 4 KiB. The checksum is a
-/// CRC-32C that uses the journal's salt as its initial value, and covers the other fields and the entries.
+/// A group is stored in `JournalSector`s, and is padded with unused sectors to a multiple of 4 KiB.
 ///
-/// The position and the salt identify outdated groups. A group from an earlier pass over the ring buffer has a lower
-/// position, and a group that an earlier broker process wrote has a different salt.
+/// The journal is a ring buffer, so it can still contain outdated groups. Two fields identify these groups:
+///
+/// - `position` counts the bytes that were written before the group. A group from an earlier pass over the ring buffer
+///   has a lower position than expected.
+/// - `checksum` is a CRC-32C of the other fields and the entries. Each broker process chooses a random initial value
+///   for the CRC (the salt), so a group from an earlier process fails the checksum.
 public enum JournalGroup {
     static let headerSize = 16
     /// The maximum size in bytes of a group of journal entries that are written and synced together.
@@ -77,8 +80,10 @@ public enum JournalGroup {
     /// Decodes a group of journal entries that were written together. Returns nil if the group is torn or corrupt, or
     /// if it is left over from an earlier broker process.
     ///
-    /// - Parameter group: The bytes of the group without the checksums of its sectors.
-    /// - Parameter salt: The initial value of the group's checksum. Each broker process uses a different value.
+    /// - Parameter group: The bytes of the group. On disk, each sector of the journal also contains a checksum. The
+    ///   caller must have removed these sector checksums.
+    /// - Parameter salt: The initial value of the checksum that covers the whole group. Each broker process uses a
+    ///   different value.
     static func entries(of group: SharedBytes, salt: UInt32) -> [JournalEntry]? {
         guard group.count >= headerSize else { return nil }
         let end = headerSize + Int(group.integer(at: 12) as UInt32)

@@ -1,11 +1,12 @@
 public import Bytes
 
-/// The contents of the journal file's header. The header describes the ring buffer, which follows the header in the
-/// file.
+/// The header of the journal file. The header describes the rest of the file, which is a ring buffer of journal
+/// entries.
 ///
-/// The ring buffer stores groups of entries. The *position* of a group is the total size in bytes of all groups that
-/// were written before it with the current `salt`, so a position never repeats. The position modulo the capacity is the
-/// group's byte offset in the ring buffer.
+/// Each write adds one *group* of entries to the ring buffer. The *position* of a group is the number of bytes that
+/// were written to the ring buffer before that group. The position keeps growing when the buffer wraps around, and
+/// restarts only when the journal gets a new checksum seed (`salt`). The group's byte offset in the ring buffer is its
+/// position modulo the capacity.
 public struct JournalHeader: Hashable, Sendable {
     /// The size in bytes of the journal file's header area.
     ///
@@ -21,9 +22,12 @@ public struct JournalHeader: Hashable, Sendable {
     /// stored as a sequence of `JournalSector`s.
     private static let groupFormat: UInt8 = 1
 
-    /// The random initial value for the checksum of each group of journal entries. Each broker process uses a new salt,
-    /// so the groups that earlier processes wrote fail the checksum. The salt also prevents a client from writing
-    /// records that replay would mistake for a group.
+    /// The random initial value of the checksums in the journal. Each write to the journal stores a group of entries
+    /// with a checksum. The salt has two purposes:
+    ///
+    /// - Each broker process chooses a new salt, so entries that are left over from an earlier process fail the
+    ///   checksum.
+    /// - Clients do not know the salt, so they cannot craft a record whose bytes look like valid journal entries.
     public var salt: UInt32
     /// The size in bytes of the ring buffer that stores the journal's entries. The size is a multiple of `blockSize`,
     /// and is zero if the journal is disabled.

@@ -29,8 +29,9 @@ public struct JournalScanner: Sendable {
 
     /// Creates a scanner for the journal that `header` describes.
     ///
-    /// - Parameter position: The journal position of the first group of entries to read. The default is the oldest
-    ///   group that the journal still keeps.
+    /// - Parameter position: The journal position at which to start reading. Entries are written and synced in groups,
+    ///   and the position must be the start of such a group. By default, the scanner starts at the oldest entry that
+    ///   the journal still keeps.
     public init(_ header: JournalHeader, from position: Int? = nil) {
         self.header = header
         end = position ?? header.firstLive
@@ -73,8 +74,9 @@ public struct JournalScanner: Sendable {
         return nil
     }
 
-    /// Returns true if `sectors` include an invalid sector that a power loss cannot explain. `sectors` are the disk
-    /// sectors that follow the journal's last valid entries.
+    /// Returns true if the disk sectors after the journal's last valid entries (`sectors`) show corruption. A zeroed or
+    /// missing sector does not count as corruption if a power loss could have caused it while the file was being
+    /// extended.
     private func hasDamagedSector(_ sectors: SharedBytes, expectedBytes: Int) -> Bool {
         stride(from: 0, to: expectedBytes, by: JournalSector.size).contains { start in
             let sector = sectors[

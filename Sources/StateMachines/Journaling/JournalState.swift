@@ -10,9 +10,15 @@ public import Model
 /// - The journal *releases* the group, which frees the group's space in the ring buffer.
 ///
 /// At most one write, with its sync, is in flight at a time. Commits complete in the order in which they were
-/// submitted. The positions in the journal are always ordered as follows:
+/// submitted.
 ///
-///     header.firstLive ≤ retainedPosition ≤ syncedEnd ≤ the end of the write in flight ≤ firstLive + capacity
+/// Each of the following positions in the journal is always less than or equal to the next position in the list:
+///
+/// - `header.firstLive`: the start of the oldest group that has not been released.
+/// - `retainedPosition`: the start of the oldest group that is still retained.
+/// - `syncedEnd`: the end of the newest synced group.
+/// - The end of the write in flight.
+/// - `firstLive + capacity`: the position at which the ring buffer is full.
 public struct JournalState: Sendable {
     /// If a log's new batches have at least this many bytes, the log bypasses the journal and syncs its segment
     /// directly. Batches that go through the journal are written twice. For large appends, the second write costs more
@@ -53,8 +59,9 @@ public struct JournalState: Sendable {
         /// Perform this write on the journal file and sync the file. Then report the result by calling `writeSynced`,
         /// `writeFoundNoSpace` or `close`.
         case write(Write)
-        /// Complete the `count` oldest pending calls of `submit` by notifying their callers. If `isDurable` is false,
-        /// the journal has not made the submitted entries durable, and the partition logs must sync their own segments.
+        /// Notify the callers that the `count` oldest unfinished submissions (see `submit`) have finished. If
+        /// `isDurable` is false, the journal has failed to make their entries durable. Each affected partition log must
+        /// then sync its own segment files.
         case complete(count: Int, isDurable: Bool)
         /// Call `wake` at this time.
         case wake(at: Instant)
@@ -80,8 +87,8 @@ public struct JournalState: Sendable {
     /// The two differ briefly when the journal file grows. `header.initializedBytes` increases first. The header on
     /// disk is updated with the journal's next write and sync.
     public private(set) var header: JournalHeader
-    /// The maximum number of bytes that one call of `submit` accepts. The value is also the maximum size of the entries
-    /// that the journal writes together with one sync (a group).
+    /// The maximum number of bytes that one call of `submit` accepts. The same limit applies to the total size of the
+    /// entries in one write to the journal file.
     public let commitBytesMax: Int
     /// The maximum total size in bytes of the entries that were submitted to the journal and are waiting to be written.
     private let waitingBytesMax: Int
@@ -100,11 +107,11 @@ public struct JournalState: Sendable {
     /// The position from which the journal must keep its entries, or nil if no log depends on the journal. The journal
     /// must keep an entry until the entry's batches have been synced in their log's segment files.
     private var retainedPosition: Int?
-    /// The earliest times at which the journal may next free space in its ring buffer. `relaxed` applies while less
-    /// than half of the ring buffer is in use, and `urgent` applies otherwise.
+    /// The earliest time at which the journal may again free the space of entries that are no longer needed. `urgent`
+    /// applies if the journal is at least half full or is being emptied. Otherwise `relaxed` applies.
     private var earliestRelease = (relaxed: Instant.zero, urgent: Instant.zero)
-    /// The times at which this state machine has asked its caller to call `wake`. The list contains only the calls that
-    /// are still pending.
+    /// The deadlines of the pending timers that this state machine has requested. When a timer expires, the caller
+    /// calls `wake`, which removes the deadline from this list.
     private var wakeTimes: [Instant] = []
     private var isDraining = false
     public private(set) var isClosed = false
@@ -143,11 +150,11 @@ public struct JournalState: Sendable {
 
     // MARK: Events
 
-    /// Queues encoded journal entries for the next write. The caller must first call `retainGroups`, which protects new
-    /// entries from being overwritten.
+    /// Queues encoded journal entries for the next write. Call `retainGroups` first. Otherwise the journal could reuse
+    /// the space of these entries while they are still needed.
     ///
-    /// Returns nil if the journal is full. In that case, the logs do not wait for free space, which would delay
-    /// producers. They make their batches durable by syncing their own segment files instead.
+    /// Returns nil if the journal is full. The partition logs then sync their own segment files instead of using the
+    /// journal, because waiting for journal space would delay producers.
     public mutating func submit(_ commit: SharedBytes, now: Instant) -> [Effect]? {
         precondition(!commit.isEmpty, "a commit must have an entry")
         guard canAcceptCommit(ofSize: commit.count) else { return nil }
@@ -182,17 +189,17 @@ public struct JournalState: Sendable {
         return advance(now, after: effects)
     }
 
-    /// Protects all entries that the journal writes from now on against being overwritten. The protection lasts until
-    /// `releaseGroups` releases the entries. Returns the journal position at which the protected entries start.
+    /// Prevents the journal from overwriting the entries that it writes from now on. Returns the journal position of
+    /// the first such entry. To allow overwriting again, call `releaseGroups`.
     public mutating func retainGroups() -> Int {
         retainedPosition = retainedPosition ?? syncedEnd
         return syncedEnd
     }
 
-    /// Allows the journal to overwrite the entries below `position` again, after `retainGroups` has protected them. The
-    /// entries at or above `position` stay protected.
+    /// Allows the journal to overwrite the entries below `position`. This method undoes `retainGroups`, which protects
+    /// entries from being overwritten. The entries at or above `position` stay protected.
     ///
-    /// - Parameter position: A journal position that `retainGroups` has returned, or nil to allow overwriting all
+    /// - Parameter position: A journal position that `retainGroups` has returned, or nil to end the protection of all
     ///   entries.
     public mutating func releaseGroups(below position: Int?, now: Instant) -> [Effect] {
         retainedPosition = position

@@ -52,9 +52,8 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
         case idle
     }
 
-    /// The time by which the queue delays the flush of a log, so that one flush covers more appends. The delay is
-    /// shorter if the log directory receives no appends. The queue does not delay the flush if the directory is low on
-    /// memory, journal space or other resources (`Load`).
+    /// How long the queue waits before it flushes a log, so that one flush covers more appends. The queue stops waiting
+    /// early if the log directory becomes idle, or if memory, journal space or another resource runs low (see `Load`).
     static var collectionTime: Duration { .seconds(2) }
     static var retryBackoff: Duration { .seconds(1) }
     /// The time without appends after which the log directory counts as idle. The time is measured from
@@ -83,11 +82,11 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// that are no longer waiting.
     private var lines = [ArraySlice<(id: ID, since: Instant)>](
         repeating: [], count: Reason.allCases.count)
-    /// The journal position of each queued flush, in ascending order. The journal must keep its entries from that
-    /// position onward until the flush has succeeded.
+    /// For each log flush, the position of the oldest journal entry that must be kept until the flush has succeeded.
+    /// The list is sorted by position.
     ///
-    /// Completed flushes are removed only from the front of the list. So the first flush in the list is always
-    /// unfinished, but later flushes may already be complete.
+    /// A completed flush stays in the list until all flushes before it have completed too. The first element therefore
+    /// always belongs to an unfinished flush.
     private var positions: ArraySlice<(id: ID, position: Int)> = []
     private var batchRemainder = 0
     private var lastBatchEnd: Instant?
@@ -128,8 +127,8 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
         if positions.isEmpty { positions = [] }
     }
 
-    /// Queues the flush of a log again after the flush has failed. The journal must keep the log's record batches until
-    /// the flush has succeeded.
+    /// Puts a failed log flush back into the queue for a retry. The journal must keep the log's record batches until a
+    /// retry succeeds.
     public mutating func flushFailed(_ id: ID, waitingFor reason: Reason, now: Instant) {
         endFlush(of: id, now: now)
         stages[id] = .waiting

@@ -159,8 +159,8 @@ extension MetadataImage {
         return MirroredTopic(id: id, name: topic.name, state: state)
     }
 
-    /// Returns the configs that keep a topic read-only during and after a planned failover from this cluster to a
-    /// cluster that mirrors the topic. Returns nil if the topic has no such configs.
+    /// Returns the configs that block writes to a topic because of a planned failover, or nil if the topic has no such
+    /// configs. A planned failover sets them in the source cluster, and they stay in effect after the failover.
     public func fence(ofTopic name: Identifier) -> SwitchFence? {
         SwitchFence { config($0, of: ConfigResource(.topic, name)) }
     }

@@ -1,12 +1,13 @@
 public import Model
 
-/// The set of nodes that must not delete records, because the metadata comes from a quorum recovery and may be outdated
+/// The set of nodes that must not delete records, because the cluster metadata may be outdated after a quorum recovery
 /// (docs/design/quorum.md).
 ///
-/// `martlet storage recover-quorum` suspends the deletions. `martlet metadata-quorum confirm-recovery` resumes them on
-/// the brokers that are running. The set is stored in a cluster-wide broker config, so it arrives in the same snapshot
-/// as the possibly outdated metadata. No node can therefore act on that metadata without knowing that deletions are
-/// suspended.
+/// `martlet storage recover-quorum` adds all nodes to the set. Later, `martlet metadata-quorum confirm-recovery`
+/// removes all nodes except the brokers that are down.
+///
+/// The set is stored as a cluster-wide broker config in the recovered metadata itself. Every node that loads the
+/// recovered metadata thus learns at the same moment that it must not delete records.
 public struct DeletionHold: Hashable, Sendable {
     /// The name of the config that lists the IDs of the brokers that must not delete records. The entry `*` stands for
     /// all nodes. The restriction begins when an operator recovers the metadata quorum, and lasts until the operator
@@ -16,9 +17,11 @@ public struct DeletionHold: Hashable, Sendable {
     /// an operator has confirmed the recovery.
     public static let recoveryOffsetConfigName = "quorum.recovery.offset"
 
-    /// True if no node is allowed to delete records, even a node that is not listed in `brokers`. This includes the
-    /// controllers, and any brokers that are missing from the recovered metadata. The value is true from the quorum
-    /// recovery until an operator first runs `martlet metadata-quorum confirm-recovery`.
+    /// True if the ban on deleting records applies to all nodes, not only to the brokers in `brokers`. The ban then
+    /// also covers the controllers, and any brokers that are missing from the recovered metadata.
+    ///
+    /// A quorum recovery sets this value to true. The first run of `martlet metadata-quorum confirm-recovery` sets it
+    /// to false.
     public let coversAllNodes: Bool
     /// The brokers that must not delete records, because their metadata may be outdated after a recovery of the
     /// metadata quorum. The command `martlet metadata-quorum confirm-recovery` removes the running brokers from this
@@ -48,12 +51,12 @@ public struct DeletionHold: Hashable, Sendable {
     /// metadata quorum. The node then keeps its records even if the metadata requires their deletion.
     public func covers(_ node: BrokerID) -> Bool { coversAllNodes || brokers.contains(node) }
 
-    /// Returns the brokers that still must not delete records after an operator has confirmed a recovery of the
+    /// Returns the brokers on which record deletion stays suspended after an operator confirms a recovery of the
     /// metadata quorum.
     ///
-    /// The confirmation command checks the brokers for records that were removed from a log but are still on disk. Each
-    /// checked broker is allowed to delete records again. The other brokers stay blocked, because they might have
-    /// records that the operator has not seen.
+    /// The recovery suspends deletion on all brokers. The confirmation command then checks each reachable broker for
+    /// records that were removed from a log but are still on disk. Deletion resumes only on the checked brokers. An
+    /// unchecked broker might have such records, and the operator has not seen them yet.
     ///
     /// - Parameter examined: The brokers that the command has checked.
     /// - Parameter registered: All registered brokers.

@@ -1,10 +1,14 @@
 public import Model
 
-/// The methods with which the Raft leader confirms that it still leads, without writing a record. The technique
-/// resembles ReadIndex (Ongaro's dissertation §6.4). The brokers' leadership leases depend on it (decision 0010).
+/// The methods with which the Raft leader confirms that it is still the leader, without writing a record. The technique
+/// resembles ReadIndex (Ongaro's dissertation §6.4). The brokers' leadership leases depend on this confirmation
+/// (decision 0010).
 ///
-/// The leader sends BeginQuorumEpoch again. If a majority of the voters accepts the request, no later term had a leader
-/// when the request was sent. These voters also start no election until their fetch timeout has expired.
+/// The leader sends BeginQuorumEpoch to the voters again. If a majority accepts the request, the leader knows two
+/// things:
+///
+/// - No newer leader had been elected at the time when the request was sent.
+/// - The voters that accepted the request will not start an election until their fetch timeout expires.
 extension Raft {
     /// The latest time at which this replica is known to have been the leader, according to the confirmations of a
     /// majority of the voters. The value is `.distantFuture` for a sole voter, and nil if this replica is not the
@@ -17,8 +21,9 @@ extension Raft {
         return times.count < voters.majority ? nil : times.sorted(by: >)[voters.majority - 1]
     }
 
-    /// Makes the leader send BeginQuorumEpoch until a majority of the voters has confirmed its leadership as of `now`.
-    /// A replica that is not the leader ignores the call.
+    /// Asks the voters to confirm that this replica is still the leader. The leader keeps sending BeginQuorumEpoch
+    /// until a majority of the voters has accepted a request that was sent at or after `now`. A replica that is not the
+    /// leader ignores the call.
     public mutating func requestConfirmation(now: Instant, _ effects: inout [Effect]) {
         defer { assertInvariants() }
         guard isLeader else { return }
@@ -38,11 +43,12 @@ extension Raft {
     /// Restarts this follower's fetch timeout after the follower has accepted BeginQuorumEpoch. The follower starts no
     /// election until the timeout expires.
     ///
-    /// The active controller grants leases, which let brokers act as partition leaders for a limited time. The
-    /// restarted timeout prevents the election of a new controller while these leases are valid.
+    /// The delay protects the brokers' leases. A lease is the active controller's promise that a broker remains the
+    /// leader of its partitions for a short time. A newly elected controller could break that promise.
     ///
-    /// This method does nothing if the follower has lost its connection to the quorum leader. Such a follower can win
-    /// an election early, and must then wait until the leases have expired (docs/design/replication.md).
+    /// This method does nothing if the follower has lost its connection to the quorum leader. Such a follower can
+    /// become the active controller while leases are still valid. In that case, it must wait for the leases to expire
+    /// (docs/design/replication.md).
     mutating func postponeElection(now: Instant) {
         guard case .follower(let state) = role, !state.suspectsLeaderFailure,
             !state.isLeaderRejected

@@ -13,8 +13,8 @@ public struct BucketOwner: Hashable, Sendable {
         /// The broker has the right cluster ID, but an unknown address. The bucket stores the broker addresses of the
         /// cluster that owns the remote segments, and this broker's address is not among them.
         case otherAddresses
-        /// The broker's cluster metadata lacks the ownership token that is stored in the bucket. The broker therefore
-        /// runs on an outdated copy of the owning cluster's metadata.
+        /// The broker's cluster metadata is an outdated copy. The cluster that owns the key prefix stores a random
+        /// token both in its metadata and in the bucket, but this broker's metadata lacks the bucket's current token.
         case outdatedMetadata
     }
 
@@ -56,8 +56,8 @@ public struct BucketOwner: Hashable, Sendable {
     /// cluster stores the token both in the bucket and in its cluster metadata, and replaces the token regularly. A
     /// broker may change the bucket only if the broker's cluster metadata contains this token.
     public var token: String?
-    /// The inter-broker addresses of the brokers of the cluster that owns the key prefix. If the list is empty, the
-    /// ownership check accepts a broker at any address.
+    /// The inter-broker addresses of the cluster that owns the bucket. The ownership check rejects a broker whose
+    /// address is not in this list. An empty list turns off this address check.
     public var addresses: [String] = []
     /// The offset that the owning cluster's metadata log had reached when the cluster generated the current value of
     /// `token`.
@@ -71,9 +71,9 @@ public struct BucketOwner: Hashable, Sendable {
     /// is known to belong to that cluster. A process that was started from a copy of a broker's disks has a different
     /// ID.
     private var incarnations: [String] = []
-    /// For each broker of the owning cluster, the machine and the directory in which the broker last ran
-    /// (`BrokerIdentity.location`). A process at one of these locations is known to run on the broker's original disks,
-    /// and not on a copy of these disks.
+    /// The location at which each broker of the bucket's owning cluster last ran. A location identifies a machine and a
+    /// directory on that machine (`BrokerIdentity.location`). A copy of a broker's disks has a different location, so
+    /// the location distinguishes the original broker from a clone.
     private var locations: [BrokerID: String] = [:]
 
     public init(clusterID: String) { self.clusterID = clusterID }
@@ -125,15 +125,15 @@ public struct BucketOwner: Hashable, Sendable {
 
     /// Returns true if the cluster that owns the bucket should issue a new ownership token.
     ///
-    /// A new token protects the bucket from a clone, which is a cluster that was started from an old copy of the
-    /// owner's metadata. The clone does not have the new token, so it can no longer change the bucket.
+    /// A cluster needs the current token in its metadata to change the bucket. A new token thus locks out any second
+    /// cluster that was started from an old copy of the owner's metadata.
     ///
-    /// - Parameter changeOffset: The metadata offset of the latest change that a clone must not undo, such as a change
-    ///   of a topic's configs. The result is true if the current token is older than that change.
+    /// - Parameter changeOffset: The metadata offset of the latest event that requires a new token, such as a change of
+    ///   a topic's configs. The result is true if the current token was issued before that offset.
     public func needsRenewal(changeOffset: Offset, now: Timestamp) -> Bool {
         let age = now - renewalTime
-        // Also renew the ownership token if the time of its last renewal lies far in the future. Otherwise, a timestamp
-        // from a wrong clock would stop the renewals.
+        // `age` is negative if a broker with a wrong clock has stored a `renewalTime` in the future. Renew the token if
+        // `age` is far below zero. Otherwise, the periodic renewals would stop until that future time.
         return token == nil || metadataOffset < changeOffset || age >= Self.renewalInterval
             || age <= .zero - Self.renewalInterval
     }
@@ -142,18 +142,18 @@ public struct BucketOwner: Hashable, Sendable {
     /// to delete remote segments. This rule protects the segments from a second cluster that was started on copies of
     /// the owner's disks.
     ///
-    /// The bucket stores a list of the owner's brokers. A broker matches the list if it has a listed incarnation ID, or
-    /// if it runs on a listed machine and in that entry's directory.
+    /// The bucket stores a list with the incarnation ID and the location (machine and metadata directory) of each of
+    /// the owner's brokers. The result is true if the list contains the incarnation ID or the location of `broker`.
     ///
-    /// The list is empty right after a cluster has taken over the bucket. This method then returns true for every
-    /// broker, and the only protection is the caller's check of the ownership token (`token`).
+    /// Right after a cluster has taken over the bucket, the list is empty, and the result is true for every broker.
+    /// During that time, only the caller's check of the ownership token (`token`) protects the segments.
     public func confirms(_ broker: BrokerIdentity) -> Bool {
         locations.isEmpty || lists(broker)
     }
 
-    /// Returns true if the broker is listed as a member of the cluster that owns the bucket. A broker can be listed by
-    /// its incarnation ID, or by the machine and directory in which it runs. The broker's network address does not have
-    /// to be in `addresses`.
+    /// Returns true if `broker` is on the bucket's list of the brokers that belong to the owning cluster. The broker is
+    /// on the list if either its incarnation ID or its location (machine and metadata directory) matches an entry. This
+    /// method does not compare network addresses.
     public func lists(_ broker: BrokerIdentity) -> Bool {
         locations.values.contains(broker.location) || incarnations.contains(broker.incarnation)
     }

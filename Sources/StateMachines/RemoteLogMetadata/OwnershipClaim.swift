@@ -1,32 +1,34 @@
 public import Model
 
-/// The progress of a broker's attempt to take over a key prefix in the tiered storage bucket
-/// (docs/design/tiered-storage.md).
+/// The progress of a broker's attempt to make its cluster the owner of a key prefix in the tiered storage bucket
+/// (docs/design/tiered-storage.md). An *owner object* in the bucket names the current owner.
 ///
-/// A takeover is needed after all machines of a cluster have rebooted or moved. From then on, the cluster cannot tell
-/// whether it is the original owner of the prefix, or a clone that runs on copies of the owner's disks.
+/// A cluster must acquire the ownership again after all of its machines have rebooted or moved. Such a cluster cannot
+/// tell whether it is the original owner, or a clone that runs on copies of the owner's disks.
 ///
-/// To find out, a broker writes a takeover request to the object that names the owner. The request is a random ID, and
-/// is called a *claim*. If the owner is another cluster that is still running, the next run of its periodic tiered
-/// storage task removes the claim. If the claim stays in place, no other cluster is using the prefix.
+/// The broker writes a random ID (a *claim*) to the owner object, and waits. If the owner is another cluster that is
+/// still running, that cluster's periodic tiered storage task removes the claim. If the claim is still there after the
+/// wait, no other cluster is using the prefix, and the broker takes it over.
 public struct OwnershipClaim: Sendable {
     public enum Step: Hashable, Sendable {
-        /// Request to take over the key prefix in the bucket. The broker stores the new request in the bucket, in the
-        /// object that identifies the current owner.
+        /// Write a new takeover request to the object in the bucket that names the current owner of the key prefix.
         case write
         case wait
-        /// Make this cluster the owner of the key prefix in the bucket. The previous owner has had time to reject the
-        /// takeover request, and has not done so.
+        /// Make this cluster the owner of the tiered storage data in the bucket. This cluster has requested the
+        /// ownership earlier, and the current owner has not rejected the request within the waiting time.
         case takeOver
     }
 
-    /// The number of periodic reads that must find the same takeover request in the bucket before the takeover
-    /// proceeds. The wait gives the bucket's current owner time to reject the request. The wait is measured in reads so
-    /// that an outage of the object store, during which the owner cannot reject the request, does not count.
+    /// The number of times that a broker must read the same takeover request from the bucket before it takes over the
+    /// key prefix.
+    ///
+    /// The broker waits so that the current owner of the prefix has time to reject the takeover. The owner cannot do
+    /// that during an outage of the object store. Counting successful reads ensures that an outage does not use up the
+    /// waiting time.
     private static let readsMin = 10
-    /// The minimum time for which a takeover request must stay in the bucket before the broker takes over the key
-    /// prefix. The delay gives the current owner time to reject the request. In addition, `readsMin` of the broker's
-    /// periodic reads must have found the request in the bucket.
+    /// The minimum time that a broker waits before it takes over the ownership of a key prefix in the bucket. The wait
+    /// starts when the broker first sees the takeover request in the bucket, and gives the cluster that owns the prefix
+    /// time to reject the request. The broker also waits until it has read the request `readsMin` times.
     private static let ageMin = Duration.seconds(15)
 
     private var pending: (id: String, since: Instant, reads: Int)?

@@ -45,15 +45,17 @@ public struct RemoteLog: Sendable {
         return nil
     }
 
-    /// Returns the remote segment to read at `offset`, with the offset range to read from that segment. Returns nil if
-    /// there is no such segment. Among several segments, this method chooses the range with the highest end offset.
+    /// Returns the remote segment to read at `offset`, and the offset range to read from it. Returns nil if there is no
+    /// such segment. If several segments qualify, this method chooses the segment whose range ends at the highest
+    /// offset.
     ///
     /// Two kinds of segments are only a last resort:
     ///
     /// - A damaged segment. It is used only if `offset` is below the start of the local log.
-    /// - A segment that awaits deletion because tiered storage was disabled. Compaction may have run since the upload,
-    ///   so the segment's records can be outdated. It is used only if `offset` is below the start of the local log, or
-    ///   if the segment is still needed after tiered storage was enabled again (see `countsAsUploaded`).
+    /// - A segment that awaits deletion because tiered storage was disabled. Its records can be outdated, because
+    ///   compaction may have run since the upload. It is used if `offset` is below the start of the local log. It is
+    ///   also used if tiered storage was enabled again and the new uploads lack the segment's first records (see
+    ///   `countsAsUploaded`).
     public func part(at offset: Offset) -> Part? {
         preferredPart(at: offset)
             ?? longestPart(at: offset) {

@@ -22,8 +22,8 @@ public struct RemoteLogEvent: Sendable {
     public enum Change: Sendable {
         case added(RemoteSegmentMetadata)
         case updated(id: UUID, state: RemoteSegmentState, customMetadata: SharedBytes?)
-        /// A broker has marked the remote segment as deleted at `time`, by writing an empty object to the bucket. The
-        /// segment's objects stay in the bucket for a grace period that starts at that time
+        /// At `time`, a broker wrote a deletion marker for the remote segment. The marker is an empty object in the
+        /// bucket. The segment's data stays in the bucket for a grace period that starts at `time`
         /// (docs/design/tiered-storage.md). Apache Kafka reads this event as a repeated DELETE_SEGMENT_STARTED.
         case marked(id: UUID, time: Timestamp, customMetadata: SharedBytes?)
 
@@ -31,11 +31,11 @@ public struct RemoteLogEvent: Sendable {
         /// segment, so Apache Kafka ignores the event.
         public static let none = updated(id: .zero, state: .deleteFinished, customMetadata: nil)
 
-        /// The event that a leader writes when tiered storage is disabled for its partition. It announces that the
-        /// leader may be about to delete all remote segments of the partition (docs/design/tiered-storage.md).
+        /// The event with which a leader announces that it intends to delete all remote segments of its partition. The
+        /// leader writes this event after tiered storage was disabled for the topic (docs/design/tiered-storage.md).
         ///
-        /// The event is encoded as an update of a segment that does not exist (`withdrawalID`), so Apache Kafka ignores
-        /// it.
+        /// The event is encoded as an update of the segment `withdrawalID`. No segment has that ID, so Apache Kafka
+        /// ignores the event.
         public static let withdrawal = updated(
             id: withdrawalID, state: .deleteFinished, customMetadata: nil)
         static let withdrawalID = UUID(high: .max, low: .max)

@@ -59,17 +59,19 @@ public struct RemoteSegmentList: Sendable {
     /// True if another cluster is known to have uploaded segments of this partition.
     public var hasForeignSegments: Bool { conditions.values.contains(.foreign) }
 
-    /// Returns true if a replica has found that an object of `segment` is missing or corrupt
-    /// (docs/design/tiered-storage.md), or that the segment has other records than the leader's log.
+    /// Returns true if one of these problems has been recorded for `segment` (docs/design/tiered-storage.md):
+    ///
+    /// - One of the segment's objects in the bucket is missing or corrupt.
+    /// - The segment's records differ from the leader's records at the same offsets.
     public func isDamaged(_ segment: RemoteSegmentMetadata) -> Bool {
         conditions[segment.id] != nil
     }
 
-    /// Returns true if a leader has found that `segment` and the leader's log have different records at the same
-    /// offsets.
+    /// Returns true if the remote segment is known to have different records than the partition leader's log at the
+    /// same offsets.
     ///
-    /// A lagging replica can discard its local log and continue from the end of a remote segment. When the replica
-    /// chooses that segment, it skips the segments for which this method returns true.
+    /// A lagging replica can discard its local log and continue from the end of a remote segment. The replica does not
+    /// choose a segment with different records for this purpose.
     public func hasOtherRecords(_ segment: RemoteSegmentMetadata) -> Bool {
         conditions[segment.id] == .otherRecords
     }
@@ -94,9 +96,9 @@ public struct RemoteSegmentList: Sendable {
         markTimes[segment.id].map { now - $0 < delay } ?? false
     }
 
-    /// Returns true if `segment` is *withdrawn*. When tiered storage is disabled for a topic, the partition's leader
-    /// announces that it may delete the remote segments, and these segments are then called withdrawn. A withdrawn
-    /// segment stays readable (docs/design/tiered-storage.md).
+    /// Returns true if `segment` is *withdrawn*: the partition's leader has marked the segment for a possible later
+    /// deletion, because tiered storage was disabled for the topic. A withdrawn segment stays readable
+    /// (docs/design/tiered-storage.md).
     public func isWithdrawn(_ segment: RemoteSegmentMetadata) -> Bool {
         withdrawnIDs.contains(segment.id)
     }
@@ -104,12 +106,13 @@ public struct RemoteSegmentList: Sendable {
     /// Returns true if the records of `segment` count as safely stored in remote storage. The result is false for a
     /// damaged segment.
     ///
-    /// A *withdrawn* segment is a segment whose deletion the leader announced when tiered storage was disabled. If
-    /// tiered storage is enabled again, the leader uploads its local log again, which covers the range `resumedOffsets`
-    /// so far. A withdrawn segment counts as uploaded only if both of these conditions hold:
+    /// When tiered storage is disabled for a topic, the leader marks the existing remote segments as *withdrawn*, which
+    /// allows their deletion. If tiered storage is later enabled again, the leader uploads its local log again.
+    /// `resumedOffsets` is the offset range of these new uploads. A withdrawn segment counts as safely stored only if
+    /// both of these conditions hold:
     ///
-    /// - The segment starts below `resumedOffsets`. In that case, its first records exist nowhere else.
-    /// - The segment ends before the end of `resumedOffsets`.
+    /// - The segment starts before the new uploads start, so it has the only copy of its first records.
+    /// - The segment ends before the new uploads end.
     func countsAsUploaded(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !isDamaged(segment) else { return false }
         guard isWithdrawn(segment) else { return true }
@@ -181,11 +184,10 @@ public struct RemoteSegmentList: Sendable {
         return true
     }
 
-    /// Returns true if `segment` is damaged and has a replacement. A replacement is another remote segment that
-    /// contains the last offset of `segment`.
+    /// Returns true if `segment` is damaged, and another remote segment contains the last offset of `segment`.
     ///
-    /// The leader normally deletes a segment because its records have expired. However, the leader can also delete a
-    /// damaged segment that has a replacement. The caller must not treat the records of such a segment as expired.
+    /// The deletion of a segment normally means that its records have expired. If this method returns true, the
+    /// deletion does not mean that: the leader may just be removing a damaged segment that the other segment replaces.
     private func hasReplacement(_ segment: RemoteSegmentMetadata) -> Bool {
         isDamaged(segment) && finishedSegments(containing: segment.endOffset).count > 1
     }
@@ -199,8 +201,9 @@ public struct RemoteSegmentList: Sendable {
         guard let (id, condition) = SegmentCondition.decode(bytes),
             (index(of: id) == nil) == (condition == .foreign)
         else { return false }
-        // Once a segment's records were found to differ from the leader's log (`otherRecords`), keep that condition
-        // forever. A later verification can succeed merely because no local records are left to compare.
+        // The status `otherRecords` means that the remote segment's records differ from the records in the leader's
+        // local log. Never overwrite this status. After the leader has deleted its local records, a new check has
+        // nothing to compare, and could wrongly report the segment as intact.
         guard conditions[id] != .otherRecords else { return true }
         conditions[id] = condition == .intact ? nil : condition
         return true

@@ -1,12 +1,12 @@
 public import Model
 
-/// The offsets and the leader epoch at which a tiered topic was restored from a backup. Below these offsets, the
-/// restored topic keeps using the remote segments that the source cluster has uploaded (docs/design/backup.md).
+/// The end offsets and the first leader epoch of a tiered topic that was restored from a backup
+/// (docs/design/backup.md).
 ///
-/// The restored topic has the ID of the source topic, so both topics use the same object keys in the bucket. The bucket
-/// can therefore also have segments of the source cluster with records after the restore point. The restored cluster
-/// uses this value to recognize these later segments, and never adds them to its remote log metadata. It thus neither
-/// serves nor deletes them.
+/// The restored topic has the same topic ID as the source topic, and keeps reading the source cluster's remote
+/// segments. However, the source cluster may have uploaded more segments after the restore point. The restored cluster
+/// uses the `RestoreBoundary` to recognize these newer segments. It leaves them out of its remote log metadata, so it
+/// neither serves nor deletes them.
 public struct RestoreBoundary: Hashable, Sendable {
     private let topicID: TopicID
     /// The first leader epoch of the restored cluster. All segments of the source cluster have lower epochs.

@@ -13,8 +13,9 @@ public enum SegmentCondition: Int8, Sendable {
     /// Another cluster has uploaded the segment. This cluster has different records at the same offsets and leader
     /// epochs.
     case foreign
-    /// The segment is in the remote log metadata and its objects are intact, but a leader's log has different records
-    /// at the same offsets and leader epochs (docs/design/tiered-storage.md).
+    /// The remote segment is intact and is listed in the remote log metadata, but conflicts with the local log of the
+    /// partition's leader. The leader has found that its own records differ from the segment's records at the same
+    /// offsets and leader epochs (docs/design/tiered-storage.md).
     case otherRecords
 
     /// The reserved segment ID of the remote log metadata events that record a segment's condition, such as a missing

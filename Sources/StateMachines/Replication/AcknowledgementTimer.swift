@@ -10,15 +10,18 @@ public struct ReplicaLatency: Equatable, Sendable {
     public let isInSync: Bool
 }
 
-/// A stopwatch that measures how long one replica takes to acknowledge records. Each measurement is a *round*. A round
-/// starts when records are available to the replica, and ends when the replica acknowledges some of these records.
+/// A stopwatch that measures how long one replica takes to acknowledge records. A measurement, called a *round*, starts
+/// when records are available to the replica. It ends when the replica acknowledges any of these records.
 ///
-/// A leader's round is one sync. A follower's round is one fetch response, one sync and the next fetch request. The
-/// length of a round therefore depends on the disk and the network link, but not on the follower's backlog.
+/// If the replica is the leader, a round covers one sync to disk. If the replica is a follower, a round covers one
+/// fetch response, one sync and the next fetch request. A round does not wait for the follower to catch up, so it
+/// measures the speed of the disk and the network, and not the follower's lag.
 struct AcknowledgementTimer: Equatable, Sendable {
-    /// The time after which a missing acknowledgement counts as a latency measurement. If a replica has not
-    /// acknowledged records for this long, the time that has elapsed so far is reported as its latency. The constant is
-    /// longer than the longest backoff of a replica fetcher, so that a backoff alone does not trigger such a report.
+    /// How long the timer waits for an acknowledgement before it reports the waiting time so far as the replica's
+    /// latency.
+    ///
+    /// The value is longer than the longest backoff of a replica fetcher, so that a normal backoff does not trigger
+    /// such a report.
     static let unfinishedRoundMin = Duration.seconds(2)
 
     private var roundStart: Instant?

@@ -45,15 +45,17 @@ public struct FollowerReplica: Sendable {
         logEnd = end
     }
 
-    /// Tracks whether the follower is copying the leader's log from scratch without a long pause. During a long pause,
-    /// the leader may remove tombstones or transaction markers that the follower has not fetched yet. Call this method
-    /// when fetched batches arrive.
+    /// Records that fetched batches have arrived, and returns whether the follower can safely accept batches that the
+    /// leader has already compacted.
+    ///
+    /// Such batches are safe if the follower started with an empty log and has fetched without a long pause ever since.
+    /// During a long pause, the leader may remove tombstones or transaction markers before the follower has fetched
+    /// them.
     ///
     /// - Parameter deleteRetention: The topic's `delete.retention.ms`, which determines how long a pause can safely
     ///   last.
-    /// - Returns: True if the follower started with an empty log and has had no long pause. If the result is false and
-    ///   compaction has removed records from the fetched batches, the follower must rebuild its log (`LogRebuild`,
-    ///   decision 0350).
+    /// - Returns: True if compacted batches are safe. Otherwise, the follower must rebuild its log when it receives
+    ///   such batches (`LogRebuild`, decision 0350).
     public mutating func continueCopy(isLogEmpty: Bool, deleteRetention: Duration, now: Instant)
         -> Bool
     {

@@ -214,17 +214,17 @@ public struct LeaderReplica: Sendable {
 
     /// Returns true if a follower whose disk is full is allowed to join the ISR.
     ///
-    /// If the ISR has at least `min.insync.replicas` members, the follower must have reached the leader's log end
-    /// offset. In addition, the partition must be idle, because the next write would make the follower drop out of the
-    /// ISR again.
+    /// If the ISR already has `min.insync.replicas` members or more, the follower must have reached the leader's log
+    /// end offset, and `receivesWrites` must be false. Otherwise the follower could not store the next write, and would
+    /// drop out of the ISR again.
     ///
-    /// If the ISR has fewer members, one of these conditions is enough:
+    /// If the ISR has fewer members, either of these conditions is enough:
     ///
     /// - The follower has reached the leader's log end offset.
     /// - The high watermark is still below the start of this leader epoch. The leader needs another ISR member in order
     ///   to advance the high watermark.
     ///
-    /// - Parameter receivesWrites: True if the partition keeps accepting writes.
+    /// - Parameter receivesWrites: True if the partition still accepts writes from producers.
     public func admitsFullFollower(at offset: Offset, receivesWrites: Bool) -> Bool {
         guard !hasEnoughInSync else { return offset >= logEnd && !receivesWrites }
         return offset >= logEnd || !isHighWatermarkCurrent
@@ -299,10 +299,11 @@ public struct LeaderReplica: Sendable {
         inSyncReplicas.count { !slow.contains($0) } >= max(effectiveMinInSync, 2)
     }
 
-    /// Proposes an ISR without the `slow` replicas, if enough replicas remain in the ISR (`canExclude`). If the leader
-    /// itself is slow, the proposed change also transfers the leadership.
+    /// Proposes to remove the `slow` replicas from the ISR, provided that enough replicas would remain (`canExclude`).
+    /// If the leader itself is slow, it proposes to hand over the leadership to an ISR member that is not slow.
     ///
-    /// - Parameter successorIndex: Selects the new leader among the healthy ISR members, in round-robin order.
+    /// - Parameter successorIndex: The index of the new leader among the ISR members that are not slow, modulo their
+    ///   count. The caller increments the index after each handover, to spread the leaderships over the brokers.
     public mutating func removeSlowReplicas(_ slow: [BrokerID], successorIndex: Int, now: Instant)
         -> ISRChange?
     {

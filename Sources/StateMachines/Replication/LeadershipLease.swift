@@ -4,29 +4,28 @@ public import Model
 /// is allowed to acknowledge writes on its own (`acks=1`).
 ///
 /// Another broker can become the leader only after a controller has fenced this broker. So the lease must expire before
-/// the earliest time at which any controller could fence this broker. That time depends on what the broker has
-/// observed:
+/// any controller could fence this broker. The broker adjusts the lease after these events:
 ///
-/// - *A heartbeat response has arrived.* The lease lasts for `leaseMax` from the time at which the heartbeat was
-///   **sent**. The responding controller waits for the session timeout before it fences the broker.
-/// - *The heartbeat connection has failed.* If both sides saw the disconnect, the controller waits for
-///   `connectionGrace` before it fences the broker. If only the controller saw the disconnect, it waits until the lease
-///   has expired.
-/// - *The controller process is down (connection refused), or the active controller is changing.* A newly active
-///   controller waits for `activationGrace` before it fences any broker.
-/// - *The broker is fenced or has lost its registration.* The lease ends at once, because another broker may already be
+/// - *A heartbeat response arrives.* The lease lasts for `leaseMax` from the time at which the heartbeat was **sent**.
+///   The controller waits for the session timeout before it fences the broker.
+/// - *The heartbeat connection fails.* The broker shortens the lease, because the controller can fence the broker after
+///   `connectionGrace`. If the broker has not noticed the failure, the controller waits until the lease has expired.
+/// - *The controller is down (connection refused), or the active controller changes.* The lease ends within
+///   `activationGrace`. A newly active controller waits that long before it fences any broker.
+/// - *The broker is fenced or loses its registration.* The lease ends at once, because another broker may already be
 ///   the leader.
 ///
-/// The lease must also be safe if the active controller changes and the broker does not notice:
+/// The lease never lasts longer than the last heartbeat response has granted.
+///
+/// The active controller can also change without the broker noticing. The lease is safe in both possible cases:
 ///
 /// - If the old controller has resigned, its successor waits until all leases from the old controller have expired.
-/// - The old controller can also lose its leadership without knowing. Suppose that the voters last confirmed its
-///   leadership at time 0. The old controller grants leases until the time `confirmationAgeMax`. A successor fences no
-///   broker before the time `quorumFetchTimeout + activationGrace`. `leaseMax` is derived from the difference between
-///   these two times.
+/// - The old controller may have lost its leadership without knowing. Suppose that the voters last confirmed its
+///   leadership at time 0. The old controller stops granting leases at the time `confirmationAgeMax`. A successor
+///   fences no broker before the time `quorumFetchTimeout + activationGrace`. `leaseMax` is chosen so that the last
+///   lease expires between these two times.
 ///
-/// Only a heartbeat response extends the lease. The other events can only shorten the lease. See
-/// `docs/decisions/0010-expire-the-lease-before-fencing.md`, which also lists the cases that are not covered.
+/// See `docs/decisions/0010-expire-the-lease-before-fencing.md`, which also lists the cases that are not covered.
 public struct LeadershipLease: Hashable, Sendable {
     /// The timeouts that determine the lease. The grace periods must match the controller's (`ControllerSettings`).
     public struct Timeouts: Hashable, Sendable {
@@ -80,8 +79,9 @@ public struct LeadershipLease: Hashable, Sendable {
     private var latency = Duration.zero
     /// The maximum time to wait for the heartbeat response that renews an expired lease.
     public static let renewalWaitMax = Duration.seconds(30)
-    /// While the active controller changes, client requests may wait until this time for the renewal of this broker's
-    /// leadership lease. The value is nil unless the broker has evidence that the active controller is changing.
+    /// The time at which client requests stop waiting for a new active controller to renew this broker's lease. The
+    /// lease is the period in which the broker can assume that it still leads its partitions. The value is nil if the
+    /// broker has seen no sign that the active controller is changing.
     public private(set) var handoverDeadline: Instant?
     /// The maximum time for which client requests wait for the leadership lease during one change of the active
     /// controller.
@@ -123,12 +123,12 @@ public struct LeadershipLease: Hashable, Sendable {
         shorten(to: granted)
     }
 
-    /// Records a sign that the active controller is changing: this broker has discovered a new controller, or the
-    /// previous controller has rejected a heartbeat or a connection. In each case another node has responded, so this
-    /// broker is not cut off from the network.
+    /// Records that the active controller seems to be changing. Call this method when the broker discovers a new
+    /// controller, or when the previous controller rejects a heartbeat or a connection.
     ///
-    /// Client requests may now wait until `handoverDeadline` for the renewal of the leadership lease. This method does
-    /// not extend the lease itself.
+    /// Each of these events is a response from another node, so this broker is not cut off from the network. The broker
+    /// therefore lets client requests wait for its leadership lease to be renewed, at most until `handoverDeadline`.
+    /// This method does not extend the lease.
     public mutating func handoverObserved(at now: Instant) {
         handoverDeadline = handoverDeadline ?? now + Self.handoverWaitMax
     }

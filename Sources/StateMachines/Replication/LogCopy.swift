@@ -10,8 +10,8 @@ internal import Model
 /// either fills its current log, if that is empty, or builds a new log (`LogReplacement`). As long as the copy makes
 /// progress, the leader retains its tombstones and markers.
 struct LogCopy: Equatable, Sendable {
-    /// A leader keeps its tombstones while a follower copies the whole log. If the follower stops making progress, the
-    /// leader keeps the tombstones for at least this much longer.
+    /// The minimum time that a leader waits for a follower that has stopped making progress in copying the whole log.
+    /// While the leader waits, its compaction removes no tombstones.
     private static let pauseMin = Duration.seconds(600)
 
     private var end: Offset
@@ -38,12 +38,12 @@ struct LogCopy: Equatable, Sendable {
         now - advancedAt <= max(Self.pauseMin, deleteRetention)
     }
 
-    /// Returns true if a follower that is copying the leader's log can assume that the leader is still keeping its
-    /// tombstones and transaction markers.
+    /// Returns true if the follower can assume that the leader has removed no tombstones or transaction markers while
+    /// the follower was copying the log.
     ///
-    /// The leader keeps them until a timeout has passed since the follower's last progress (see `isAwaited`). The
-    /// follower records each progress a little later than the leader does. As a safety margin, this method uses only
-    /// half of the leader's timeout.
+    /// The leader keeps the tombstones and markers until the follower has made no progress for a timeout (see
+    /// `isAwaited`). The follower measures the same timeout, but its timer starts slightly later than the leader's
+    /// timer. As a safety margin, this method allows only half of the timeout.
     func isUninterrupted(deleteRetention: Duration, now: Instant) -> Bool {
         now - advancedAt <= max(Self.pauseMin, deleteRetention) / 2
     }

@@ -5,28 +5,26 @@ public import Model
 /// the ISR in the meantime. Its state is valid for one leader epoch.
 ///
 /// A leader adds a follower to the ISR when the follower fetches at or above the high watermark. To stay out of the
-/// ISR, the follower delays sending such a fetch. This technique also works with an Apache Kafka leader.
+/// ISR, the follower delays such a fetch. This technique also works with an Apache Kafka leader.
 ///
-/// If the follower's current log has no damaged or unreliable records, the delay has these limits:
-/// - The follower delays a fetch only when it knows that it is outside the ISR.
-/// - The follower delays a fetch only when the ISR has enough other replicas.
+/// If the follower's records are damaged or might differ from the leader's records, the delay can last for the whole
+/// rebuild. Otherwise, these rules apply:
+/// - The follower delays a fetch only if it knows that it is outside the ISR, and the ISR has enough other replicas.
 /// - The delay lasts at most `isrDelayMax`.
 /// - If the leader commits a record that the follower lacks, the delay ends within `unreplicatedTimeMax`.
 public struct LogRebuild: Sendable {
-    /// The longest time for which a follower deliberately stays out of the ISR, although it has caught up with the
-    /// leader. The follower stays out while it replaces its log with a copy of the leader's log.
+    /// The longest time for which a follower delays its fetches in order to stay out of the ISR while it rebuilds its
+    /// log from the leader's log. After this time, the follower lets the leader add it to the ISR. The limit does not
+    /// apply if the follower's records are damaged or might differ from the leader's records.
     public static let isrDelayMax = Duration.seconds(10)
-    /// The longest time for which a follower that is rebuilding its log deliberately leaves a committed record
-    /// unfetched.
-    ///
-    /// During a rebuild, the follower pauses its normal fetches so that the leader does not add it to the ISR. If the
-    /// leader commits a new record during the pause, the follower resumes fetching within this time.
+    /// The longest time that a follower keeps its fetches paused after the leader has committed a new record. A
+    /// follower pauses its fetches while it rebuilds its log, so that the leader does not add it to the ISR.
     ///
     /// The value equals the default `replica.fetch.backoff.ms` of Apache Kafka.
     static let unreplicatedTimeMax = Duration.seconds(1)
-    /// How long a follower with damaged or unreliable records waits for the rebuild of its log to start, before it
-    /// reports the delay (`Obstacle.busy`). If the follower is outside the ISR, it fetches no new records during this
-    /// wait.
+    /// If the rebuild of a follower's log cannot start for this long, the follower reports the delay (`Obstacle.busy`).
+    /// For example, a rebuild must wait while too many other logs are being rebuilt. A follower that is outside the ISR
+    /// fetches no new records while it waits.
     static let queueTimeMax = Duration.seconds(10)
     static let backoff = Duration.seconds(1)
     /// The maximum backoff between two attempts of a follower to rebuild its log from the leader's log.
@@ -47,8 +45,8 @@ public struct LogRebuild: Sendable {
         case failure(String)
     }
 
-    /// The period in which the follower delays its fetches, so that the leader does not add the follower to the ISR
-    /// before the follower's log has been rebuilt.
+    /// A period during which the follower sends no Fetch requests. The leader cannot add a follower to the ISR unless
+    /// the follower fetches, so the pause gives the follower time to rebuild its log first.
     private struct Delay {
         let start: Instant
         /// The follower's log end offset at the start of this delay.
@@ -66,8 +64,8 @@ public struct LogRebuild: Sendable {
     /// The highest high watermark that the leader has returned in this leader epoch.
     private var leaderHighWatermark: Offset?
     private var isOutsideISR: Bool
-    /// The period during which the follower delays its fetches, or nil if no fetch has been delayed yet. The delay
-    /// keeps the leader from adding the follower to the ISR while the follower's log still has to be rebuilt.
+    /// The period during which the follower holds back its fetch requests, or nil if it has not held back any yet. A
+    /// follower that does not fetch cannot be added to the ISR. This gives the follower time to rebuild its log first.
     private var delay: Delay?
     /// The time since which the next attempt to rebuild the log has been waiting to start, or nil if no attempt is
     /// waiting.
@@ -78,7 +76,8 @@ public struct LogRebuild: Sendable {
     /// Creates the state of a follower that must rebuild its log.
     ///
     /// - Parameter isOutsideISR: True if the follower is not in the ISR and has sent no fetch request in the current
-    ///   leader epoch. The second condition guarantees that the leader is not about to add the follower to the ISR.
+    ///   leader epoch. If the follower had sent a fetch request, the leader could be about to add the follower to the
+    ///   ISR.
     public init(isOutsideISR: Bool) { self.isOutsideISR = isOutsideISR }
 
     /// Checks the batches that a follower has fetched for offset gaps, which the leader's compaction may have caused. A
@@ -122,14 +121,14 @@ public struct LogRebuild: Sendable {
     /// Returns true if the follower is allowed to fetch from `logEnd` now. If the result is true, the caller must send
     /// that fetch.
     ///
-    /// A fetch below the leader's high watermark is always allowed. Any other fetch tells the leader that the follower
-    /// has caught up and can join the ISR, so this method can hold it back.
+    /// A fetch below the leader's high watermark is always allowed. A fetch at or above the high watermark makes the
+    /// leader add the follower to the ISR. This method delays such a fetch to give the follower time to rebuild its log
+    /// first. There is no delay if a rebuild is impossible (`obstacle` is set).
     ///
     /// - Parameter isNeededInISR: True if the partition rejects writes until another replica joins the ISR, or if the
     ///   leader is the only member of the ISR.
     /// - Parameter lacksRecords: True if the follower is outside the ISR, and its records are damaged or may differ
-    ///   from the leader's records. The fetch then has to wait until the follower has rebuilt its log. It does not wait
-    ///   if a rebuild is impossible (`obstacle` is set).
+    ///   from the leader's records. In that case, the delay lasts until the rebuild is complete.
     public mutating func admitFetch(
         from logEnd: Offset, isNeededInISR: Bool, lacksRecords: Bool = false, now: Instant
     ) -> Bool {
@@ -156,9 +155,9 @@ public struct LogRebuild: Sendable {
     /// any longer.
     public mutating func setObstacle(_ obstacle: Obstacle?) { self.obstacle = obstacle }
 
-    /// Records that a log with damaged or unreliable records is waiting for its rebuild to start.
+    /// Records that the rebuild of the log is due but cannot start yet. The first call starts the waiting time.
     ///
-    /// - Returns: The obstacle `.busy` if the log has been waiting for at least `queueTimeMax`, and nil otherwise.
+    /// - Returns: `.busy` if the rebuild has been waiting for at least `queueTimeMax`, and nil otherwise.
     public mutating func attemptQueued(now: Instant) -> Obstacle? {
         let start = queuedSince ?? now
         queuedSince = start

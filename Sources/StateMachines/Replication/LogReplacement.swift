@@ -3,15 +3,15 @@ public import Model
 /// The state machine of one attempt to build a new log (the *replacement*) for a follower, within one leader epoch
 /// (decision 0350). Meanwhile, the follower keeps replicating into its current log.
 ///
-/// The replacement is built in two sections:
+/// The follower builds the replacement in two steps:
 ///
-/// 1. The *leader section* has the records below `leaderSectionEnd`, and is copied from the leader.
-/// 2. The *local section* has the remaining records, and is copied from the follower's current log. Compaction has
-/// removed none of these records on any replica, so the replacement reflects only the leader's compaction.
+/// 1. It copies the records below `leaderSectionEnd` from the leader. These records form the *leader section*.
+/// 2. It copies the remaining records from its own current log. These records form the *local section*. No replica's
+/// compaction has removed any record in this section.
 ///
-/// The leader section can lack a record because the leader's compaction has found a newer record with the same key. The
-/// replacement must contain that newer record. To ensure this, step 2 waits until the follower's current log has
-/// reached the highest high watermark that the leader reported during step 1.
+/// The leader's compaction may have removed a record from the leader section because a newer record has the same key.
+/// The replacement must contain that newer record, which can be in the local section. Step 2 therefore waits until the
+/// follower's current log has reached the highest high watermark that the leader reported during step 1.
 public struct LogReplacement: Equatable, Sendable {
     /// The next operation that the caller must perform while a follower builds a new log to replace its current log.
     public enum Step: Equatable, Sendable {
@@ -29,8 +29,9 @@ public struct LogReplacement: Equatable, Sendable {
         /// Copy the remaining records from the follower's current log to the new log, sync the new log, and swap the
         /// two logs.
         case finish
-        /// Discard the new log. Reading from the leader has paused for so long that the leader may have removed
-        /// tombstones that the new log needs.
+        /// Discard the replacement log that the follower is building. The copy from the leader has been paused for too
+        /// long. During the pause, the leader's compaction may have removed tombstones that the follower had not copied
+        /// yet.
         case abandon
     }
 
@@ -52,19 +53,18 @@ public struct LogReplacement: Equatable, Sendable {
     /// The follower has copied all of the leader's batches below this offset into the new log, which will replace the
     /// follower's current log.
     private var copiedEnd = Offset.zero
-    /// The offset that the follower's existing log must reach before the follower copies from that log into its new
-    /// log.
+    /// The highest high watermark that the leader has reported while the follower was copying the leader's records.
     ///
-    /// The follower first copies the older records from the leader. This offset is the maximum high watermark that the
-    /// leader has reported during that copy.
+    /// The follower fills the new log in two steps: it takes the older records from the leader, and then the newer
+    /// records from its own current log. The second step waits until the current log has reached this offset.
     private var requiredLogEnd = Offset.zero
     private var progress: LogCopy
 
     public init(now: Instant) { progress = LogCopy(from: .none, now: now) }
 
-    /// Returns the next operation for building the new log. The caller must perform that operation.
+    /// Returns the operation that a follower must perform next in order to build a replacement for its current log.
     ///
-    /// - Parameter replacementEnd: The log end offset of the new log.
+    /// - Parameter replacementEnd: The log end offset of the replacement.
     /// - Parameter logEnd: The log end offset of the follower's current log.
     public mutating func nextStep(replacementEnd: Offset, logEnd: Offset, now: Instant) -> Step {
         guard phase != .released else { return .finish }
@@ -78,15 +78,15 @@ public struct LogReplacement: Equatable, Sendable {
         return .releaseLeader
     }
 
-    /// Records that the follower's current log has not diverged from the leader's log, so the follower can start to
-    /// copy records into its new log.
+    /// Starts the copy into the new log that will replace the follower's current log. Call this method after checking
+    /// that the current log has not diverged from the leader's log.
     ///
     /// This method also sets `leaderSectionEnd`. The follower copies the records below that offset from the leader, and
     /// the remaining records from its current log.
     ///
-    /// - Parameter isCompactedAboveHighWatermark: True if the follower may have compacted records at or above
-    ///   `highWatermark`. This can happen after a restart of the leader, because the leader may then report a lower
-    ///   high watermark than before.
+    /// - Parameter isCompactedAboveHighWatermark: True if the follower might have compacted its log at or above
+    ///   `highWatermark`. This is possible because a restarted leader can report a lower high watermark than it did
+    ///   before the restart.
     public mutating func matchedLeader(
         highWatermark: Offset, logEnd: Offset, isCompactedAboveHighWatermark: Bool
     ) {
@@ -103,9 +103,9 @@ public struct LogReplacement: Equatable, Sendable {
     public mutating func copied(upTo end: Offset, highWatermark: Offset, now: Instant) {
         copiedEnd = max(copiedEnd, min(end, leaderSectionEnd))
         requiredLogEnd = max(requiredLogEnd, highWatermark)
-        // If copying has paused for a long time, the leader may have removed tombstones that the new log needs, so the
-        // new log must be abandoned. In that case, return without recording the progress. `nextStep` then sees that the
-        // last recorded progress is too old, and abandons the new log.
+        // After a long pause in the copying, the leader may have removed tombstones that the follower has not copied
+        // yet, so the copy must be abandoned. In that case, leave `progress` unchanged, so that `nextStep` detects the
+        // pause too and returns `.abandon`.
         guard progress.isUninterrupted(deleteRetention: .zero, now: now) else { return }
         progress.advanced(to: copiedEnd, now: now)
     }
@@ -116,11 +116,12 @@ public struct LogReplacement: Equatable, Sendable {
         if phase == .reading { phase = .comparing }
     }
 
-    /// Extends the offset range that a log rebuild copies from the leader, so that the range reaches at least `end`.
-    /// The follower does not reuse its own records in that range.
+    /// Makes the follower copy at least the records below `end` from the leader. A follower builds its new log from two
+    /// sources: it copies the older records from the leader, and the newer records from its own current log. This
+    /// method moves the boundary between the two parts forward.
     ///
-    /// - Returns: False if it is too late to extend the range, because the follower has finished copying from the
-    ///   leader. The caller must then discard the partly rebuilt log.
+    /// - Returns: False if the boundary can no longer move, because the follower has finished copying from the leader.
+    ///   In that case, the caller must discard the new log.
     public mutating func extendLeaderSection(to end: Offset) -> Bool {
         guard end > leaderSectionEnd else { return true }
         guard phase != .released else { return false }

@@ -33,8 +33,8 @@ public enum RemovalReason: Equatable, Sendable {
     /// The committed metadata of a cluster mirror requires the log to be truncated at this offset, for example in a
     /// failover.
     case mirrorCut(Offset)
-    /// The records below this offset are removed because of a DeleteRecords request, or because a former leader of the
-    /// partition has already deleted its copies of these records.
+    /// The leader advances its log start offset to this offset. Either a DeleteRecords request asks for this, or a
+    /// former leader had already advanced the partition's log start offset that far.
     case deleteRecords(below: Offset)
     /// The records have exceeded the topic's retention, or the source cluster of a mirrored topic has deleted the
     /// records.
@@ -66,8 +66,8 @@ public enum RemovalReason: Equatable, Sendable {
     case corruption
     /// Recovery has found segments below the log's start, whose deletion a crash has interrupted.
     case interruptedDeletion(below: Offset)
-    /// The log is an old log that a rebuild from the leader has already replaced. The broker crashed while it was
-    /// moving this old log to the set-aside store, where the broker keeps removed records.
+    /// A follower has replaced this log with a new copy of the leader's log. The broker then began to move the replaced
+    /// log to the directory in which it keeps removed records, but crashed before the move was complete.
     case interruptedRebuild
     /// The log on disk has no topic ID, so the broker cannot determine which topic the log belongs to.
     case missingTopicID
@@ -160,11 +160,12 @@ public struct RemovalPolicy: Sendable {
     }
 
     /// Decides whether to keep a copy of the records that log recovery or an offline command is about to remove from a
-    /// log. The decision uses neither the partition's leader nor the cluster metadata, because these callers do not
-    /// know them.
+    /// log. These callers have no access to the partition's leader or to the cluster metadata, so the decision uses
+    /// neither.
     ///
-    /// The caller cannot continue without removing the records, so it must pass a `reason` that permits the removal.
-    /// Any other reason is a bug, and ends the process before the log changes.
+    /// Such a caller cannot continue without removing the records, so it cannot handle a refusal. If this policy
+    /// refuses the removal for the given `reason`, the caller has a bug, and the process crashes before the log
+    /// changes.
     ///
     /// - Returns: True if the records must be kept on disk outside the log, and false if they may be deleted.
     @discardableResult
@@ -193,11 +194,12 @@ public struct RemovalPolicy: Sendable {
             // uncommitted may be committed.
             return isDeletionHeld || isSetAsideEnabled && mayBeCommitted ? .setAside : .delete
         case .mirrorCut, .rebuilt:
-            // Keep a copy of the removed records on disk (`.setAside`). The follower cannot be sure that its leader has
-            // all committed records, for three reasons:
-            // - The leader may be an Apache Kafka broker.
-            // - An operator may have told the leader to continue despite lost records.
-            // - The leader may come from an unclean election. A metadata snapshot does not show past elections.
+            // The records that the replica removes here may be committed records that no other replica has, so keep a
+            // copy on disk (`.setAside`). Even the leader can lack committed records, in these cases:
+            // - The leader is an Apache Kafka broker.
+            // - The leader has lost records, and an operator has told it to continue anyway.
+            // - The leader won an unclean election. A follower cannot rule this out, because a metadata snapshot does
+            //   not show past elections.
             return isDeletionHeld || isSetAsideEnabled ? .setAside : .delete
         case .retention, .uploaded, .compaction: return isDeletionHeld ? .postpone : .delete
         case .leaderLogStart, .deleteRecords, .tieringEnded, .repair, .moved, .headerRepair,

@@ -13,8 +13,9 @@ public struct ReplicaLifecycle: Equatable, Sendable {
     public enum Source: Hashable, Sendable {
         /// The new log is a copy of the replica's current log. A move between log directories uses this source.
         case ownLog
-        /// The older part of the new log is fetched from the leader. The newer part is then copied from the replica's
-        /// current log. A rebuild uses this source.
+        /// The replica fetches the older records from the leader, and then copies the newer records from its current
+        /// log. This case applies to a rebuild, in which a follower replaces a log that has outdated or damaged
+        /// records.
         case leader
     }
 
@@ -58,9 +59,11 @@ public struct ReplicaLifecycle: Equatable, Sendable {
 
     /// Returns true if the replica can start to rebuild its log from the leader's log now.
     ///
-    /// While the log is being moved to another log directory, a rebuild must wait. A damaged log does not wait, because
-    /// its move can never complete. For a damaged log, the caller must discard the partial copy that the move has made,
-    /// and rebuild the log in the move's target directory.
+    /// If the log is being moved to another log directory, the result depends on `isLogDamaged`:
+    ///
+    /// - For an intact log, the rebuild must wait until the move has finished.
+    /// - For a damaged log, the move can never finish, so the rebuild can start now. The caller must discard the
+    ///   partial copy that the move has made, and rebuild the log in the move's target directory.
     public func mayStartRebuild(isLogDamaged: Bool) -> Bool {
         state == .serving || state == .building(.ownLog) && isLogDamaged
     }
@@ -78,8 +81,9 @@ public struct ReplicaLifecycle: Equatable, Sendable {
         return true
     }
 
-    /// Unblocks appends after a failed attempt to replace the current log with the newly built log. The new log is
-    /// kept. Does nothing if no such attempt is in progress.
+    /// Undoes `beginSwap`, and so unblocks appends. Call this method if a new copy of the log was about to replace the
+    /// current log, but the replacement has failed. The new copy is kept. Does nothing if no replacement is in
+    /// progress.
     public mutating func swapInterrupted() {
         if case .swapping(let source) = state { state = .building(source) }
     }

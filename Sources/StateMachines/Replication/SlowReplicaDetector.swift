@@ -7,25 +7,26 @@ public import Model
 /// *outlier* if its latency is at least `threshold`, and at least `outlierFactor` times the median latency of the
 /// partition's replicas. If all replicas are slow, the median is high, and no replica is an outlier.
 ///
-/// The detector combines the results of all replicas in the same log directory. This gives the detector enough
-/// measurements even if some partitions have few writes. Each log directory is in one of three states:
+/// A single partition may have too few writes for a reliable result, so the detector judges whole log directories. A
+/// directory is an outlier if at least half of its measured replicas are outliers. Each directory has one of three
+/// states:
 ///
 /// - A *healthy* directory becomes suspected when it is an outlier.
 /// - A *suspected* directory becomes slow if it remains an outlier for `detectionTime`. It becomes healthy after enough
 ///   normal intervals.
-/// - A *slow* directory becomes healthy after a waiting period without outliers, called the *hold time*. The hold time
-///   doubles whenever the directory becomes slow again, so that its replicas leave and rejoin ISRs less often.
+/// - A *slow* directory becomes healthy after its latency has been normal for a period called the *hold time*. The hold
+///   time doubles if the directory soon becomes slow again, so that its replicas leave and rejoin ISRs less often.
 ///
 /// The detector handles three special cases:
 ///
 /// - A follower in another rack may have a high latency only because it is far away. To be an outlier, such a follower
 ///   must also report slow syncs, or its latency must have risen to `outlierFactor` times its lowest sustained latency.
 /// - A leader's disk can block the leader's event loop. All followers then seem to be as slow as the leader, so no
-///   replica stands out. To detect this case, the detector also compares the leader's latency with the normal latency
-///   that another broker has reported.
-/// - A heavily loaded partition can make any leader slow. The symptom is that a slow broker recovers after giving up
-///   its leaderships, and another log directory becomes slow just afterwards. Moving the leadership again would only
-///   move the problem, so the detector sets `followsLeadership` to prevent that move.
+///   replica stands out. Another broker can report the latency that it measures for healthy replicas. The detector
+///   compares the leader with that latency instead of the median, if that latency is lower.
+/// - A heavily loaded partition can make any leader slow. For example, slow broker A gives up its leaderships and
+///   recovers, and just afterwards broker B becomes slow. Moving the leaderships again would only move the problem, so
+///   the detector sets `followsLeadership` on B's log directory to prevent that move.
 public struct SlowReplicaDetector: Sendable {
     static let outlierFactor = 4
     /// How long a log directory's latency must stay abnormally high before the directory counts as slow. A shorter
@@ -33,17 +34,19 @@ public struct SlowReplicaDetector: Sendable {
     static let detectionTime = Duration.seconds(10)
     static let holdTimeMin = Duration.seconds(20)
     static let holdTimeMax = Duration.seconds(320)
-    /// How long a log directory must stay healthy before its *hold time* is reset to `holdTimeMin`. The hold time is
-    /// how long a slow directory must have normal latencies before it counts as healthy again. The hold time doubles
-    /// each time the directory becomes slow again.
+    /// The time after a log directory's recovery during which becoming slow again counts as a relapse.
+    ///
+    /// A slow directory recovers only after its latency has been normal for a waiting period, which starts at
+    /// `holdTimeMin`. Each relapse doubles that period, up to `holdTimeMax`. Without a relapse, the period returns to
+    /// `holdTimeMin`.
     static let relapseWindow = Duration.seconds(600)
     /// The amount by which a log directory's slowness score rises after an interval with abnormally high latency. After
     /// a normal interval, the score falls by 1. One abnormal interval thus cancels out three normal intervals, so the
     /// score grows if more than a quarter of the intervals are abnormal.
     private static let outlierScore = 3
-    /// The slowness score at which a log directory's high latency counts as persistent. The score rises after each
-    /// measurement interval with abnormally high latency. Only persistent high latency can mark a directory as slow, or
-    /// extend the time for which the directory stays marked.
+    /// The score at which a log directory's high latency counts as persistent. Each directory has a score, which rises
+    /// after every measurement interval with abnormally high latency. While the score is below this value, high latency
+    /// does not make the directory count as slow, and does not delay the recovery of a slow directory.
     private static let persistentScore = 3 * outlierScore
     private static let scoreMax = 4 * outlierScore
 
@@ -63,15 +66,16 @@ public struct SlowReplicaDetector: Sendable {
         }
     }
 
-    /// The lowest latency that a follower has sustained for two consecutive measurements.
+    /// A follower's normal latency, which is the time that the follower takes to acknowledge records when it is
+    /// healthy.
     ///
-    /// The latency is the time that the follower takes to acknowledge records. A single measurement can be too low,
-    /// because the leader may restart its timer when the follower sends another Fetch request before the previous
-    /// request is answered (pipelining).
+    /// The baseline is the lowest latency measured so far. A single measurement can be too low if the follower
+    /// pipelines its Fetch requests. To ignore such outliers, the detector uses only the higher value of every two
+    /// consecutive measurements.
     private struct Baseline {
         var latest: Duration
-        /// The follower's lowest latency so far, or nil until the follower has been measured twice. Of every two
-        /// consecutive measurements, only the higher value counts.
+        /// The lowest latency that the follower has stayed at or below for two measurements in a row, or nil until the
+        /// second measurement. For example, the measurements 9, 2 and 8 ms give 8 ms.
         var lowest: Duration?
     }
 
@@ -87,8 +91,9 @@ public struct SlowReplicaDetector: Sendable {
         var holdTime = SlowReplicaDetector.holdTimeMin
         /// The time at which the log directory last stopped counting as slow.
         var recoveredAt: Instant?
-        /// The last time at which the log directory's own broker reported the directory as slow. A broker detects its
-        /// own slow disk from the latency of the partitions that it leads.
+        /// The last time at which the follower that owns this log directory reported that the directory's disk is slow.
+        /// The follower's broker detects a slow disk by measuring the latency of other partitions, for which it is the
+        /// leader.
         var confirmedAt: Instant?
         var followsLeadership = false
         var cause = SlowReplica.Cause.link
@@ -114,9 +119,12 @@ public struct SlowReplicaDetector: Sendable {
     private var slowSyncs: (current: Set<ReplicaLocation>, previous: Set<ReplicaLocation>) = (
         [], []
     )
-    /// The latencies that other brokers have measured for healthy replicas. A broker sends such a latency when it
-    /// reports a leader as slow, and the detector compares that leader's latency with it. The key is the leader's
-    /// broker ID. There is one dictionary for the current measurement interval, and one for the previous interval.
+    /// The baseline latency for each leader that another broker has reported as slow, keyed by the leader's broker ID.
+    /// The baseline is the latency that the reporting broker has measured for healthy replicas. The detector compares
+    /// the leader's latency with this baseline.
+    ///
+    /// `current` has the reports of the current measurement interval, and `previous` has the reports of the interval
+    /// before.
     private var references: (current: [BrokerID: Duration], previous: [BrokerID: Duration]) = (
         [:], [:]
     )
@@ -187,10 +195,11 @@ public struct SlowReplicaDetector: Sendable {
         histories[location]?.cause = .disk(path: path)
     }
 
-    /// Stores a baseline latency for the broker `leader`. Another broker sends this baseline when it has found `leader`
-    /// to be slow. The detector uses the baseline to make its own decision on whether `leader` is slow.
+    /// Stores the latency of healthy replicas, as measured by another broker. The other broker sends this latency when
+    /// it has found that this broker is slow. The detector compares this broker's own latency with the stored value, to
+    /// decide for itself whether this broker is slow.
     ///
-    /// - Parameter latency: The baseline, which is the latency that the other broker has measured for healthy replicas.
+    /// - Parameter leader: The ID of this broker.
     public mutating func referenceReported(_ latency: Duration, for leader: BrokerID) {
         references.current[leader] = latency
     }
@@ -268,8 +277,9 @@ public struct SlowReplicaDetector: Sendable {
 
     // MARK: Queries
 
-    /// True if no log directory is slow, is suspected of being slow, or was slow recently. Latencies below `threshold`
-    /// then have no effect on the detector.
+    /// True if the detector is not tracking any log directory as slow, possibly slow, or recently slow. While this is
+    /// true, the caller does not need to report latencies below `threshold`, because they cannot change the detector's
+    /// state.
     public var isIdle: Bool { histories.isEmpty }
 
     public func isSlow(_ location: ReplicaLocation) -> Bool {

@@ -195,7 +195,8 @@ public struct TransactionCoordinatorShard: Sendable {
     /// Aborts the ongoing transactions that include the deleted `topic` and that began no later than `deletedAt`. Also
     /// fences their producers.
     ///
-    /// These transactions must not commit, because undeleting the topic aborts their records in the topic's partitions
+    /// An operator can restore a deleted topic. In the restored topic, the records of these transactions are aborted.
+    /// If such a transaction were allowed to commit, only its records in other topics would be committed
     /// (docs/design/replication.md).
     public func abortTransactions(
         writingTo topic: Identifier, deletedAt: Timestamp, time: Timestamp

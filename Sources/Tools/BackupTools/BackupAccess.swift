@@ -124,13 +124,13 @@ package struct BackupAccess: Sendable {
         }
     }
 
-    /// Checks a restore point, and returns which topics and records a restore of it would recover or lose. Shows a
-    /// progress indicator while it reads the backup.
+    /// Checks a restore point without restoring it. The result lists what a restore would recover and which records
+    /// would be lost. Shows a progress indicator during the check.
     ///
     /// - Parameters:
-    ///   - readsRecords: Whether to read all records, so that the check also finds corrupt objects.
-    ///   - starts: For each partition whose earlier records stay in tiered storage, the first offset that the restore
-    ///     reads from the backup.
+    ///   - readsRecords: Whether to read all records, so that the check also finds corrupt objects in the backup.
+    ///   - starts: The offset at which the restore would start to read each partition from the backup. Only partitions
+    ///     whose older records stay in tiered storage have an entry.
     func verdict(
         on source: LocatedPoint, readsRecords: Bool, starts: [LogID: Offset] = [:],
         _ output: ToolOutput

@@ -34,8 +34,8 @@ struct RestoreAttachment: Sendable {
     private(set) var report: [String] = []
     private let bucket: Bucket
 
-    /// Compares the tiered storage bucket with the restore point. Decides which records the restored cluster reads from
-    /// that bucket, so that the restore need not copy them to disk.
+    /// Determines which records of the backup being restored are also in the tiered storage bucket. The restored
+    /// cluster will read these records from the bucket, so the restore does not need to copy them to disk.
     init(_ source: LocatedPoint, in backup: BackupAccess, bucket: Bucket) async throws(ToolFailure)
     {
         self.bucket = bucket
@@ -126,8 +126,8 @@ struct RestoreAttachment: Sendable {
         let state: LogContinuation
     }
 
-    /// Returns the remote segments that cover the start of a partition, so that the restore need not write these
-    /// records to disk. Returns nil if there are no such segments.
+    /// Returns the remote segments that hold the partition's oldest records, or nil if there are no such segments. The
+    /// restore does not need to write the records of these segments to the local disk.
     private mutating func prefix(
         of partition: RestorePoint.Partition, among stored: [StoredTopic.Segment]
     ) async throws(ToolFailure) -> RemotePrefix? {
@@ -196,9 +196,11 @@ struct RestoreAttachment: Sendable {
         report.append("Warning: \(error.description)")
     }
 
-    /// Compares the last batch of each partition's remote segments (`prefixes`) with the batch at the same offset in
-    /// the backup. Returns the partitions for which the two batches are equal. Equal batches show that the tiered
-    /// storage bucket and the backup have the same history up to that offset.
+    /// Returns the partitions whose remote segments in tiered storage match the backup.
+    ///
+    /// For each partition in `prefixes`, this method takes the last batch of the last remote segment, and compares it
+    /// with the backup's batch at the same offset. If the two batches are equal, tiered storage and the backup have the
+    /// same history up to that offset.
     private mutating func confirm(
         _ prefixes: [LogID: RemotePrefix], of partitions: [RestorePoint.Partition],
         _ source: LocatedPoint, in backup: BackupAccess
@@ -232,8 +234,9 @@ struct RestoreAttachment: Sendable {
         in bucket: Bucket
     ) async -> Result<Bool, RemoteStorageError> {
         let batch: SharedBytes
-        // Treat an invalid batch in the backup as a mismatch with the remote segment, not as an error. The restore
-        // reports the error later, when it writes that batch to disk.
+        // Read the batch from the backup, in order to compare it with the end of the remote segment. If the batch is
+        // invalid, return "not equal" instead of an error. The restore reports the error later, when it writes the
+        // batch to disk.
         do { batch = try chunk.batches(in: offsets) } catch { return .success(false) }
         let size = manifest.segmentSize
         guard !batch.isEmpty, batch.count <= size else { return .success(false) }

@@ -109,12 +109,12 @@ package enum RestoreCommand: Tool {
         return ExitCode.success
     }
 
-    /// Throws unless `--time` is the exact time of the restore point. This ensures that all nodes use the same restore
-    /// point. Without `--time`, the nodes could use different points, because each node picks the newest point when its
-    /// own restore runs.
+    /// Throws unless `--time` is the exact time of the restore point. Each node is restored separately, and by default
+    /// picks the newest restore point at that moment. An exact `--time` ensures that all nodes pick the same point.
     ///
-    /// Call this method if the user has passed `--cluster-id`. That option gives all nodes the same cluster ID even if
-    /// their restore points differ, so the nodes would notice the mismatch only after they have started.
+    /// Call this method if the user has passed `--cluster-id`. Without that option, nodes that restore different points
+    /// get different cluster IDs, which reveals the mistake. With the option, the IDs always match, and the nodes would
+    /// notice the mistake only after they have started.
     private static func requireExactTime(of restore: ClusterRestore, _ arguments: Arguments)
         throws(ToolFailure)
     {

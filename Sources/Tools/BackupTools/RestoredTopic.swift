@@ -11,11 +11,11 @@ internal import ToolKit
 /// One topic that is restored into a running cluster. This type describes the topic's content in the restore point, and
 /// creates and configures the new topic.
 struct RestoredTopic {
-    /// The base value for the topic's `max.message.bytes` during a restore. The value must be large enough for the
-    /// topic's largest record.
+    /// The minimum value of the topic's `max.message.bytes` during a restore. It must be large enough for the topic's
+    /// largest record.
     ///
-    /// The actual limit is this value plus a number that identifies the restore (derived from `identity`). `--resume`
-    /// checks the limit to verify that the same restore has created the topic.
+    /// The restore adds a number derived from `identity` to this value, in order to mark the topic. After an
+    /// interruption, `--resume` uses this mark to recognize the topic that the interrupted restore has created.
     private static let recordBytesMax: Int64 = 64 << 20
     private static let sizeLimitKey = "max.message.bytes"
 
@@ -78,8 +78,8 @@ struct RestoredTopic {
 
     /// Returns the temporary configs that make the new topic accept and keep every record during the restore.
     ///
-    /// The value of `max.message.bytes` also serves as a label: its last digits identify this restore. `--resume` uses
-    /// the label to recognize a topic that the interrupted restore has created.
+    /// The configs also mark the topic as created by this restore: a number derived from `identity` is added to the
+    /// value of `max.message.bytes`. After an interruption, `--resume` recognizes the topic by that value.
     private func temporaryConfigs(keepsOffsets: Bool, liftsTimestampLimits: Bool = true)
         -> [(key: String, value: String)]
     {

@@ -14,18 +14,17 @@ struct TopicWriter {
         let partition: TopicPartition
         let keepsOffsets: Bool
         var rewriter: PartitionRewriter
-        /// The record that a resumed restore has found at the end of the target partition. The writer compares this
-        /// record with the backup to detect whether another producer has written to the topic, and then sets the value
-        /// to nil.
+        /// The last record that the target partition contained when an interrupted restore was resumed. The writer
+        /// compares this record with the backup, to detect whether another producer has written to the topic.
         ///
-        /// The value is always nil if the restore preserves the original offsets.
+        /// This property is nil after that comparison. It is always nil if the restore preserves the original offsets.
         var unchecked: ConsumerRecord?
     }
 
     private static let pendingBytesMax = 16 << 20
-    /// The estimated memory overhead of one chunk (a run of one partition's batches from the backup), beyond its
-    /// records. The chunk's bytes are a slice of a larger download buffer, so the chunk keeps other downloaded bytes in
-    /// memory too.
+    /// The estimated memory that a chunk uses in addition to its own records. A chunk is a sequence of one partition's
+    /// batches from the backup. It is a slice of a larger download buffer, so it prevents the rest of that buffer from
+    /// being freed.
     private static let chunkOverheadBytes = 16 << 10
     /// The estimated memory overhead of one record beyond its key, value and headers.
     private static let recordOverheadBytes = 100
@@ -45,8 +44,8 @@ struct TopicWriter {
 
     /// Registers the partitions of a topic with this writer, so that the writer can restore their records.
     ///
-    /// - Parameter ends: The current end offsets of the target partitions. Pass these offsets only when resuming an
-    ///   interrupted restore.
+    /// - Parameter ends: The current end offsets of the partitions into which the records are restored. Pass these
+    ///   offsets only when resuming an interrupted restore.
     mutating func begin(
         _ topic: RestoredTopic, keepsOffsets: Bool, ends: [TopicPartition: Int64] = [:],
         lastRecords: [TopicPartition: ConsumerRecord] = [:]

@@ -163,13 +163,14 @@ extension Bucket {
         return topics.sorted { $0.key < $1.key }.map(\.value)
     }
 
-    /// Returns `topic` without its conflicting segments, and lists the conflicts in the result
-    /// (docs/design/tiered-storage.md). Two segments conflict if they have different records at the same offset and
-    /// leader epoch. Each segment is compared with the partition's other segments in the bucket and in the remote log
-    /// metadata.
+    /// Returns a copy of `topic` without its conflicting segments. The copy's `conflicts` property describes the
+    /// conflicts (docs/design/tiered-storage.md).
+    ///
+    /// Two segments conflict if they have different records at the same offset and leader epoch. Each segment is
+    /// compared with the partition's other segments in the bucket and in the remote log metadata.
     ///
     /// - Parameters:
-    ///   - isCompared: Returns false for a segment that the caller does not use.
+    ///   - isCompared: Selects the segments of `topic` to check for conflicts.
     ///   - indexed: Returns the segments that the remote log metadata lists for a partition.
     package func removingConflicts(
         from topic: StoredTopic,

@@ -82,9 +82,12 @@ enum ConsoleCommand: Tool {
         } catch {
             throw .failed(error.description)
         }
-        // If a flag is absent, read the equivalent `console.*` setting from the client properties. The console's
-        // messages tell the user to change `console.*` settings. That advice must work both for a console that runs
-        // inside a node and for a console that this command starts.
+        // Returns the values of a command-line flag. If the flag is absent, returns the values of the equivalent
+        // `console.*` setting in the client properties.
+        //
+        // A console that runs inside a node is configured with `console.*` settings, so the console's messages tell the
+        // user to change these settings. This command accepts the same settings so that the messages are also correct
+        // here.
         func values(_ flag: String, or setting: String) -> [String] {
             let listed = (properties[setting] ?? "").split { $0 == "," || $0 == " " }
             return arguments.has(flag) ? arguments.values(flag) : listed.map(String.init)

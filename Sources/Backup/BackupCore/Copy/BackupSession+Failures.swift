@@ -39,8 +39,9 @@ extension BackupSession {
         includedPartitions.filter { trackers[$0]?.emptyLog != nil }
     }
 
-    /// Receives the high watermarks that the leaders of `emptyPartitions` have reported while the backup waits for the
-    /// next restore point. A partition whose high watermark is above 0 no longer counts as empty.
+    /// Updates which partitions are still empty. Between restore points, the backup polls the leaders of
+    /// `emptyPartitions`, and passes the reported high watermarks in `ends`. A partition whose high watermark is above
+    /// 0 no longer counts as empty.
     package mutating func receive(watched ends: [TopicPartition: Offset], now: Timestamp) {
         for (partition, end) in ends {
             trackers[partition]?.emptyLog?.time = now
@@ -48,11 +49,11 @@ extension BackupSession {
         }
     }
 
-    /// Records a read failure for each partition in `failed`. If all of these partitions have been failing for at least
-    /// `timeout`, this method leaves them out of the next restore point. It leaves nothing out if the restore point
-    /// would then have no partitions.
+    /// Records that the backup could not read the partitions in `failed`. Once every partition in `failed` has been
+    /// unreadable for at least `timeout`, this method excludes these partitions from the next restore point. The
+    /// exclusion happens only if at least one other partition remains in the restore point.
     ///
-    /// - Returns: True if partitions were left out, so that the backup can try again to take the restore point.
+    /// - Returns: True if partitions were excluded. The backup can then try again to take the restore point.
     package mutating func leaveOut(_ failed: [TopicPartition], now: Instant, timeout: Duration)
         -> Bool
     {
@@ -77,8 +78,8 @@ extension BackupSession {
         }
     }
 
-    /// Sets `unreadPartitions` in the `BackupState` of the new restore point. The unread partitions are the partitions
-    /// that the backup has left out of the restore point because it could not read them.
+    /// Records in `state.unreadPartitions` which partitions the backup could not read for the new restore point, and
+    /// when the backup last read each of these partitions.
     mutating func recordUnreadPartitions() {
         state.unreadPartitions = [:]
         for partition in includedPartitions { trackers[partition]?.failingSince = nil }

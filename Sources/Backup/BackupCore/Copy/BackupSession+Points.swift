@@ -60,8 +60,11 @@ extension BackupSession {
     /// Stores the IDs of the producers for which no transaction coordinator is currently writing commit or abort
     /// markers. The backup uses this information to tell a producer's consecutive transactions apart.
     ///
-    /// The caller must query the coordinators between two reads of the high watermarks: after the first read has
-    /// finished, and before the second read starts.
+    /// The caller must perform these steps in order, and finish each step before it starts the next:
+    ///
+    /// 1. Read the partitions' high watermarks.
+    /// 2. Query the transaction coordinators, and pass the result to this method.
+    /// 3. Read the high watermarks again.
     package mutating func receive(producersWithoutPendingMarkers: Set<ProducerID>) {
         attempt?.readings.record(producersWithoutPendingMarkers: producersWithoutPendingMarkers)
     }
@@ -99,15 +102,15 @@ extension BackupSession {
         return .found(candidate)
     }
 
-    /// Accepts `candidate` as the new restore point, which the next backup object will store.
+    /// Accepts `candidate` as the new restore point. The backup stores the restore point with its next upload.
     ///
     /// - Parameters:
-    ///   - fetchedOffsets: The committed group offsets that were fetched from the group coordinators before the search
-    ///     for `candidate` began. These offsets are used only if `readsOffsetsTopic` is false.
-    ///   - time: The time of the restore point. This time must be after the high watermarks were last read, so that the
-    ///     restore point contains no record that was written after `time`.
-    ///   - interval: The configured time between two restore points. If the actual time is much longer, the backup
-    ///     records an outage.
+    ///   - fetchedOffsets: The committed group offsets, as fetched from the group coordinators before the backup began
+    ///     to compute `candidate`. These offsets are used only if `readsOffsetsTopic` is false.
+    ///   - time: The time of the restore point. The restore point must contain no record that was written after `time`,
+    ///     so the caller must pass a time after its last read of the high watermarks.
+    ///   - interval: The configured time between two restore points. If much more time has passed since the previous
+    ///     restore point, the backup records an outage.
     ///   - warnings: Messages for the user that apply only to this restore point.
     package mutating func commit(
         _ candidate: Candidate, fetchedOffsets: [GroupPartition: GroupOffset], time: Timestamp,

@@ -88,15 +88,15 @@ extension BackupSession {
         }
     }
 
-    /// Returns the index of the next check to run in `tracker.probes.checks`, or nil if no check can run now. A check
-    /// is a fetch that only tests whether the leader has certain records. Call this method only after the backup has
-    /// copied the log up to its high watermark.
+    /// Returns the index of the next probe to send, or nil if no probe can be sent now. The pending probes are in
+    /// `tracker.probes.checks`. A probe is a fetch that only tests whether the leader has certain records. Call this
+    /// method only after the backup has copied the log up to its high watermark.
     ///
-    /// An `earlierCopy` check tests whether the leader still has the last batch of an earlier backup of the partition.
-    /// This method skips such a check in two cases:
+    /// An `earlierCopy` probe tests whether the leader still has the last batch of an earlier backup of the partition.
+    /// This method skips such a probe in two cases:
     ///
-    /// - The current backup ends with the same batch, so the check is unnecessary.
-    /// - The current backup still has a gap at offsets that the earlier backup contains, so the check must wait.
+    /// - The current backup ends with the same batch, so the probe is unnecessary.
+    /// - The current backup is still missing some offsets that the earlier backup contains, so the probe must wait.
     func nextCheck(of tracker: LogTracker) -> Int? {
         guard attempt == nil else { return nil }
         return tracker.probes.checks.firstIndex { check in
@@ -143,14 +143,15 @@ extension BackupSession {
         return true
     }
 
-    /// Detects records that the source cluster has lost in compacted partitions (docs/design/backup.md).
+    /// Checks whether the source cluster has lost records of compacted partitions (docs/design/backup.md).
     ///
-    /// To detect a loss, the backup normally checks that the leader still has the last backed-up batch. That check does
-    /// not work if compaction has removed the batch. The backup therefore remembers some record keys (`KeySample`).
-    /// When the backup copies the partition again, this method checks that the new copy has these keys.
+    /// The backup normally detects a loss by checking that the leader still has the last backed-up batch. In a
+    /// compacted partition, compaction may have removed that batch, so the backup also remembers a sample of the record
+    /// keys that it has copied (`KeySample`). If the backup has copied such a partition a second time, this method
+    /// looks for the sampled keys in the second copy. A missing key indicates a loss.
     ///
-    /// Call this method only after the end offsets of the restore point are known. Before that, the newest record with
-    /// a sampled key may not have been copied yet.
+    /// Call this method only after the end offsets of the restore point are known. An earlier call could report a key
+    /// as missing only because its record has not been copied yet.
     mutating func compareKeySamples(now: Timestamp) {
         for partition in includedPartitions {
             guard let id = logIDs[partition], let sample = state.keySamples[id],

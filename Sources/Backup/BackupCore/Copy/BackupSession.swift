@@ -56,20 +56,22 @@ package struct BackupSession {
         case topicRemoved(Identifier)
     }
 
-    /// The number of backup objects from one checkpoint to the next checkpoint. A checkpoint is an object that stores
-    /// the whole `BackupState`, so loading a state reads about this many manifests at most.
+    /// The number of backup objects from one checkpoint to the next. A checkpoint is a backup object that stores the
+    /// whole `BackupState`. Loading the state starts at a checkpoint, so this interval limits how many objects must be
+    /// read.
     static let checkpointInterval: Int64 = 64
     /// Kafka's default of `delete.retention.ms`.
     private static let defaultTombstoneRetention = Duration.hours(24)
-    /// The lag at which the backup assumes that it may have missed tombstones in a compacted log.
+    /// If the backup lags by at least this much time, it assumes that it may have missed tombstones in a compacted log.
     ///
-    /// This limit applies even if `delete.retention.ms` is much longer. Someone may have lowered that config
-    /// temporarily while the backup was lagging and did not read the configs. Compaction may then have removed
-    /// tombstones before the backup could copy them.
+    /// The limit applies even if `delete.retention.ms` is much longer. While the backup lags, it can miss a temporary
+    /// reduction of that config. During the reduction, compaction can remove tombstones that the backup has not copied
+    /// yet.
     private static let unobservedTimeMax = Duration.minutes(5)
 
-    /// The manifest of the newest backup object, without its list of chunks. Until the first object exists, the
-    /// manifest has the sequence number -1.
+    /// The manifest (table of contents) of the newest object that the backup has written. This copy of the manifest
+    /// omits the list of the object's record data (its chunks). Before the backup has written its first object, the
+    /// value is a placeholder with the sequence number -1.
     package private(set) var head: ObjectManifest
     package var settings = ClusterSettings()
     /// The size in bytes of the batches that have been fetched but are not part of a backup object yet.
@@ -87,10 +89,10 @@ package struct BackupSession {
     /// `clockTime` is the wall-clock time of the restore point. `interval` is the configured time between restore
     /// points.
     var pendingPoint: (clockTime: Timestamp, interval: Duration)?
-    /// The most recent restore point, with which the backup compares the next restore point to detect lost records.
+    /// The most recent restore point. The backup detects lost records by comparing each new restore point with it.
     ///
-    /// The caller sets the initial value. If the current backup chain has no restore point yet, that value comes from
-    /// the previous chain.
+    /// The caller sets the initial value. When a new backup chain (a full backup and its increments) begins, the caller
+    /// uses the last restore point of the previous chain.
     package var previousPoint: WrittenPoint?
     /// The number of the oldest backup chain that has not been deleted. The `BackupTimeline` drops the events of
     /// earlier chains.
@@ -247,12 +249,11 @@ package struct BackupSession {
         }
     }
 
-    /// Receives the number of connections that the client has opened so far. A new connection can mean that a broker
-    /// has restarted with different records. The backup therefore compares the last copied batch of each log with the
-    /// leader's log again.
+    /// Records how many connections the backup's Kafka client has opened. A new connection can mean that a broker has
+    /// restarted and lost records. So if the count has changed, the backup checks again that each partition leader
+    /// still has the last batch that was copied.
     ///
-    /// - Returns: True if the number has changed. The caller must then discard the results of the fetches that were in
-    ///   flight.
+    /// - Returns: True if the count has changed. The caller must then discard the results of all in-flight fetches.
     @discardableResult
     package mutating func receive(connectionCount count: Int) -> Bool {
         guard count != connectionCount else { return false }
@@ -396,9 +397,8 @@ package struct BackupSession {
             if settings.compactedTopics.contains(partition.topic) {
                 state.keySamples[id, default: KeySample()].add(read.batches)
             } else if settings.retention[partition.topic] == nil {
-                // The backup keeps a sample of recent record keys only for compacted topics. It has not read this
-                // topic's configs yet, so it does not know whether the topic is compacted. Until it knows, keep an
-                // existing sample up to date.
+                // The topic's configs have not been read yet, so the topic might be compacted. If the partition already
+                // has a `KeySample`, add the new keys to it in case the sample is still needed.
                 state.keySamples[id]?.add(read.batches)
             } else {
                 state.keySamples[id] = nil

@@ -15,14 +15,15 @@ extension BackupTimeline {
     /// The suffix of the topics in which a Streams application deletes each record after it has processed the record.
     private static let repartitionSuffix = "-repartition"
 
-    /// Computes the timeline of the restore point `new` by comparing `new` with the previous restore point.
+    /// Creates the backup's event history, such as outages and data losses, as of the restore point `new`. The history
+    /// consists of the events in `old`, plus the events found by comparing `new` with `old`.
     ///
     /// - Parameters:
-    ///   - old: The previous point, which can belong to an earlier backup chain, or nil for the first point of a
-    ///     backup.
-    ///   - interval: The configured time between two points.
-    ///   - comparison: The comparison of the partitions in `new` with their earlier backups.
-    ///   - oldestChain: The lowest number of a chain that has not been deleted.
+    ///   - old: The previous restore point, or nil if `new` is the first. `old` can belong to an earlier backup chain
+    ///     (a full backup and its increments).
+    ///   - interval: The configured time between two restore points.
+    ///   - comparison: The result of comparing the partitions in `new` with their earlier backups.
+    ///   - oldestChain: The number of the oldest backup chain that still exists.
     init(
         of new: WrittenPoint, after old: WrittenPoint?, interval: Duration,
         comparison: CopyComparison, oldestChain: Int64 = .max
@@ -63,11 +64,11 @@ extension BackupTimeline {
         do {
             configs = try old.state.settings.map(MetadataRecord.init(framed:)).topicConfigs
         } catch {
-            // Continue without the topic configs of the restore point `old`, because they cannot be decoded. Ignoring
-            // the error is safe: a restore from that point would report the damaged configs.
+            // The topic configs cannot be decoded, so continue without them. This method needs only the retention
+            // settings, which determine when a warning about a topic's lost records expires. Without the settings, such
+            // a warning never expires.
             //
-            // This method uses the configs only to set the expiry time of a warning about lost records, based on the
-            // topic's retention. Without the configs, the warning never expires.
+            // Ignoring the error does not hide the damage: a restore that uses these configs reports it.
             configs = [:]
         }
         var events: [Event] = []
@@ -96,9 +97,11 @@ extension BackupTimeline {
         return events
     }
 
-    /// Returns the timeline events for the records that were deleted between the restore points `old` and `new`. A
-    /// topic gets an event if records were deleted before their retention had expired. Otherwise a topic gets an event
-    /// if regular retention has removed more than half of its offsets.
+    /// Returns the events that report deleted records in the backup's history, for the period between the restore
+    /// points `old` and `new`. A topic gets one event if either condition holds:
+    ///
+    /// - Some of the topic's records were deleted before their retention had expired.
+    /// - Regular retention has removed more than half of the topic's offsets.
     private static func deletions(from old: WrittenPoint, to new: WrittenPoint) -> [Event] {
         let hasChanged = new.state.cuts.contains {
             $0.value.offsets.lowerBound != old.state.cuts[$0.key]?.offsets.lowerBound
@@ -137,14 +140,13 @@ extension BackupTimeline {
         }
     }
 
-    /// Merges new events about deleted records with the stored events, so that repeated deletions do not fill the
-    /// `BackupTimeline`. Returns the events that the caller must add to the timeline.
+    /// Combines each new event about deleted records with a stored event of the same kind and topic, so that repeated
+    /// deletions do not fill the `BackupTimeline`. Returns the events that the caller must add to the timeline.
     ///
-    /// If the timeline already has an event of the same kind for the same topic, one event replaces both:
-    ///
-    /// - If regular retention deleted the records, the event with more deleted offsets is kept.
-    /// - If the records were deleted before their retention expired, the merged event has the sum of the deleted
-    ///   offsets. In this case, both events must belong to the same backup chain (a full backup and its increments).
+    /// - For deletions by regular retention, only the event that covers more offsets is kept.
+    /// - For records that were deleted before their retention expired, the two events become one event, and their
+    ///   offset counts are added. Such events are combined only within one backup chain (a full backup and its
+    ///   increments).
     private mutating func mergeRepeatedDeletions(_ events: [Event], at time: Timestamp) -> [Event] {
         events.compactMap { event in
             let found = entries.first {
@@ -165,8 +167,8 @@ extension BackupTimeline {
         }
     }
 
-    /// Stops reporting a deleted topic as a data loss if the topic exists again with its records, because the topic was
-    /// undeleted or restored.
+    /// Stops reporting a topic's deletion as a data loss once the topic and its records are back. A deleted topic comes
+    /// back when it is undeleted or restored.
     private mutating func clearLosses(ofTopicsIn state: BackupState) {
         let topics = state.partitionsByTopic
         var byID: [TopicID: [RestorePoint.Partition]] = [:]
@@ -205,9 +207,10 @@ extension BackupTimeline {
 
 extension BackupTimeline.Event {
     /// Creates an event that reports that the source cluster has lost records. The event's time range starts at the
-    /// oldest backup in `copies`, and ends at the restore point `new`.
+    /// earliest `time` in `copies`, and ends at the restore point `new`.
     ///
-    /// - Parameter copies: The backups that were made of the affected partitions before the loss was detected.
+    /// - Parameter copies: The descriptions of the affected partitions as the backup had copied them before it detected
+    ///   the loss.
     fileprivate init(
         _ kind: Kind, of copies: [EarlierCopy], from old: WrittenPoint, to new: WrittenPoint
     ) {

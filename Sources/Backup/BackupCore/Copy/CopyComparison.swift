@@ -1,26 +1,30 @@
 internal import Model
 
 /// Detects records that the source cluster has lost. To do so, this type compares each partition in a new restore point
-/// with the earlier backup copies of that partition (docs/design/backup.md).
+/// with the earlier backups of that partition (docs/design/backup.md).
 ///
 /// Each comparison has one of three results:
-/// - The new copy continues the earlier copy.
-/// - The partition has returned to an earlier state (a *rewind*).
-/// - The new copy is incomplete, so the comparison stays *open* until a later restore point.
+/// - No records were lost.
+/// - The source partition has lost records that an earlier backup contains (a *rewind*).
+/// - The new backup of the partition is still incomplete. The comparison stays *open*, and is repeated at a later
+///   restore point.
 struct CopyComparison {
-    /// The changes to the source cluster's logs that the backup has detected since the previous restore point, such as
-    /// backed-up batches that the leaders have lost or compacted.
+    /// The findings that the backup uses to decide whether the source cluster has lost records. For example, a finding
+    /// can be that a leader no longer has a batch that was backed up. The findings cover the time since the previous
+    /// restore point.
     struct Evidence {
-        /// The logs that the backup has started to copy again from the beginning since the previous restore point, for
-        /// example because of compaction. These restarts do not mean that the source cluster has lost records. A
-        /// restart that was caused by a truncation of the source log is not listed.
+        /// The IDs of the partition backups that were abandoned for a harmless reason since the previous restore point.
+        /// For example, compaction can force the backup to copy a partition again from the beginning, although the
+        /// source cluster has lost no records. A truncation of the source log does not count as harmless.
         var repeatedLogs: Set<LogID> = []
-        /// For each partition, the batches that are in the backup but that the partition's leader has lost. When the
-        /// backup copies a partition again, it detects a loss by checking whether the leader still has the last batch
-        /// of each earlier copy.
+        /// For each partition, the batches that are in the backup but that the partition's leader has lost.
+        ///
+        /// For example, the backup sometimes has to copy a partition again from the beginning. It then checks whether
+        /// the leader still has the last batch that was backed up before. If the leader has lost that batch, the batch
+        /// is added here.
         var lostBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
-        /// The backed-up batches for which the backup cannot tell whether the leader has lost them. The leader has
-        /// compacted its log, so a batch can be missing from that log without any data loss.
+        /// For each partition, the batches that are in the backup, but that the leader may have removed by compaction.
+        /// The absence of such a batch from the leader's log does not prove that records were lost.
         var compactedBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
     }
 
@@ -35,9 +39,9 @@ struct CopyComparison {
     /// the new, incomplete copy. The value lists the earlier copies of that partition, which are compared with the new
     /// copy once it is complete.
     private(set) var open: [LogID: [EarlierCopy]] = [:]
-    /// The earlier backup copies that contain records that the source cluster has since lost, grouped by topic. Each
-    /// affected partition contributes one copy. If several copies of a partition contain lost records, the copy with
-    /// the most offsets is chosen.
+    /// The older backups of the partitions that have since lost records in the source cluster, grouped by topic. These
+    /// backups still contain the lost records. If a partition has several such backups, only the backup that covers the
+    /// most offsets is listed.
     private(set) var rewound: [Identifier: [EarlierCopy]] = [:]
 
     init(of new: WrittenPoint, after old: WrittenPoint?, _ evidence: Evidence) {
@@ -68,20 +72,19 @@ struct CopyComparison {
             isSameChain && later.id != earlier && !evidence.repeatedLogs.contains(earlier)
         let isUnread = new.state.unreadPartitions[partition] != nil
         let gaps = new.state.gaps(of: later.id, within: offsets)
-        // If a partition is shorter in the new restore point than in the old restore point, records may have been lost.
-        // This conclusion is valid only if the new restore point's copy of the partition is really the later copy.
+        // A partition that is shorter in `new` than in `old` suggests that records were lost, but only if `new` read
+        // the partition after `old` did. `isLater` is true if this order is certain.
         //
-        // That is always true within one backup chain (a full backup and its increments). Two chains overlap in time,
-        // however: the old chain keeps running during the new chain's full backup, and can be slightly ahead. For
-        // different chains, check that the new chain started to copy the partition after the old restore point was
-        // taken.
+        // Within one backup chain (a full backup and its increments), the order is always certain. With two chains, the
+        // old chain keeps running during the new chain's full backup, so `old` can hold newer records than `new`. In
+        // that case, the order is certain only if the new chain started to copy the partition after `old` was taken.
         let isLater = isSameChain || old.clockTime < later.log.startTime
         var (undecided, lost): ([EarlierCopy], EarlierCopy?) = ([], nil)
         for var copy in old.copies(of: earlier, replacedBy: later.id, inChain: new.chain) {
             if !hasDiverged, isUnread || copy.hasOffset(in: gaps) {
-                // Compare only the offsets that the partition still had at the new restore point. The source cluster
-                // has deleted the records below the log start offset. The backup reports that deletion separately, in
-                // its event history (`BackupTimeline`).
+                // Leave the offsets below the log start offset of the new restore point out of the comparison. The
+                // source cluster has deleted the records at these offsets, and the backup's event history
+                // (`BackupTimeline`) reports that deletion separately.
                 copy.offsets = copy.offsets.clamped(to: offsets.lowerBound..<Offset(.max))
                 let isContained =
                     isUnread

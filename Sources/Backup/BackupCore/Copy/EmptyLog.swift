@@ -3,16 +3,16 @@ internal import Model
 /// Evidence that a partition has never had a record: its leader has reported the high watermark 0
 /// (docs/design/backup.md).
 ///
-/// Normally, if a partition was offline during a backup, the user must pass `--accept-loss` to restore that backup. The
-/// flag is not needed for a partition that is known to be empty. The restore only prints a warning, because the leader
-/// may have accepted records after it last reported the high watermark.
+/// If a partition was offline during a backup, restoring that backup normally requires `--accept-loss`. With this
+/// evidence, the restore does not require the flag. It still prints a warning, because the leader could have accepted
+/// records between its last report and going offline.
 struct EmptyLog {
-    /// The maximum time between a leader's report that a partition is empty and the backup's discovery that the
-    /// partition is offline. Within this limit, the backup assumes that the offline partition is still empty. Beyond
-    /// this limit, the backup assumes that the partition may have received records.
+    /// How long the backup trusts a leader's report that a partition is empty. If the backup finds the partition
+    /// offline within this time after the report, it assumes that the partition is still empty. If more time has
+    /// passed, the partition may have received records before it went offline.
     ///
-    /// When a leader fails, the backup notices only after the broker's session has expired and the backup's requests
-    /// have timed out. The limit is long enough for both delays.
+    /// The backup notices a failed leader only after the broker's session has expired and the backup's requests have
+    /// timed out. This time is long enough to cover both delays.
     static let unobservedTimeMax = Duration.minutes(1)
 
     /// The time at which the leader last reported the high watermark 0.

@@ -3,8 +3,8 @@ internal import Model
 /// The state of the probes of one log. A probe is a fetch with which the backup examines the leader's log at some
 /// offset, instead of copying the next records.
 struct LogProbes {
-    /// A test of the leader's log that the backup performs with one fetch, after it has copied the log up to the high
-    /// watermark.
+    /// A single fetch that tests whether the leader has the records at a certain offset. The backup sends these fetches
+    /// after it has copied the log up to the high watermark.
     enum Check {
         /// Tests whether the leader still has the last batch of an earlier backup copy of the partition
         /// (docs/design/backup.md).
@@ -26,8 +26,9 @@ struct LogProbes {
     /// The pending fetches that test whether the leader still has a batch that was copied earlier, or can now serve
     /// offsets that were skipped as unreadable.
     var checks: [Check] = []
-    /// The number of empty responses to the fetches in `checks` that retry unreadable offsets. After a few empty
-    /// responses, the backup postpones these retries. The count restarts at zero whenever `checks` is filled again.
+    /// The number of empty responses that the backup has received while retrying offsets that it had skipped as
+    /// unreadable. After a few empty responses, the backup postpones the retries. `planChecks` resets the count to
+    /// zero.
     var emptyResponseCount = 0
     /// The time at which the backup last checked whether the leader serves the skipped offsets again.
     var gapCheckTime: Timestamp?
@@ -70,9 +71,9 @@ struct GapSearch {
         if readable == offset { readable = nil }
     }
 
-    /// Records that a fetch at `offset` has succeeded during the search for the end of a range of unreadable offsets.
-    /// Returns true if the search is complete, because the readable data directly follows the offset of the last failed
-    /// fetch.
+    /// Records that a fetch at `offset` has succeeded. Returns true if the first readable offset after the unreadable
+    /// range is now known. That is the case if no untested offset remains between the last failed fetch and the fetched
+    /// data.
     ///
     /// - Parameter baseOffset: The base offset of the first batch that the fetch has returned.
     mutating func receiveBatch(_ baseOffset: Offset, fetchedAt offset: Offset) -> Bool {

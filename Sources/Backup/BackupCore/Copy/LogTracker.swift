@@ -3,8 +3,9 @@ internal import InternalRecords
 package import Model
 package import Records
 
-/// The state of the copy of one log. The tracker follows transactions by reading the batch headers and the transaction
-/// markers. It decodes data records only in `__consumer_offsets` and in the schema registry's topic.
+/// Tracks the backup's progress in copying one partition's log, and the transactions in that log. For the transactions,
+/// it reads only batch headers and transaction markers. It decodes data records only in `__consumer_offsets` and in the
+/// schema registry's topic.
 package struct LogTracker {
     /// The outcome of reading one fetch response.
     package struct Read {
@@ -59,8 +60,9 @@ package struct LogTracker {
     /// The time at which reads of this log began to fail, or nil if no read has failed. The value is reset to nil when
     /// the log is included in a restore point.
     var failingSince: Instant?
-    /// True if the copy may lag far behind the leader, because an earlier backup process started the copy or the log
-    /// was unreadable. The value becomes false when the copy has caught up.
+    /// True if the backup may be far behind the leader in copying this log. This is the case when the backup continues
+    /// the work of an earlier backup process, or after it could not read the log. The value becomes false when the
+    /// backup has caught up.
     var isBehind = false
     /// The leader's last report that the log has never had a record, or nil if the log may have records.
     var emptyLog: EmptyLog?
@@ -119,9 +121,9 @@ package struct LogTracker {
             lastFetchedEpoch: progress.lastEpoch, leaderEpoch: leaderEpoch)
     }
 
-    /// Returns the offset range that has been copied so far, with an abort marker for each transaction that is still
-    /// open at the end of the range. If the backup cannot read the partition while it takes a restore point, the
-    /// restore point contains this range of the partition.
+    /// Describes the part of the log that has been copied so far. The result contains the copied offset range, and an
+    /// abort marker for each transaction that is still open at the end of that range. The backup uses the result in a
+    /// restore point if it cannot read the partition at that time.
     func cutOfCopiedBatches(leaderEpoch: LeaderEpoch) -> LogCut {
         LogCut(
             offsets: logStartOffset..<max(logStartOffset, progress.position),
@@ -131,18 +133,18 @@ package struct LogTracker {
             })
     }
 
-    /// Starts to hold back changes until `releaseChanges()` is called. During this time, the tracker collects new
-    /// offset commits and newly ended transactions, but does not apply them to its group offsets.
+    /// Postpones updates of the backed-up consumer group offsets until `releaseChanges()` is called. In the meantime,
+    /// the tracker only collects the offset commits and the ended transactions that it reads.
     ///
-    /// Call this method before choosing the end offsets of a restore point (`ConsistentCut`). Some of the new commits
-    /// and transactions may lie beyond the chosen offsets, and the restore point must exclude them.
+    /// Call this method before choosing the end offsets of a restore point (`ConsistentCut`). The restore point must
+    /// exclude any commits and transactions beyond the chosen offsets, so the tracker must not apply them yet.
     package mutating func holdChanges() { isHolding = true }
 
-    /// Applies the offset commits that the tracker has held back since `holdChanges()` to the stored group offsets.
-    /// Also forgets the transactions that have ended since that call, and stops holding back changes.
+    /// Processes the changes that the tracker has postponed since `holdChanges()`, and stops postponing changes. The
+    /// method stores the postponed offset commits, and forgets the transactions that have ended.
     ///
-    /// The changes were held back so that the current restore point (`ConsistentCut`) could exclude some of them. Every
-    /// later restore point includes all of these changes.
+    /// The changes were postponed because one restore point (`ConsistentCut`) might have to exclude some of them.
+    /// Storing them is safe afterwards, because every later restore point includes all of them.
     package mutating func releaseChanges() {
         isHolding = false
         Self.merge(

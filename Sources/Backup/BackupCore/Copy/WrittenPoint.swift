@@ -21,18 +21,17 @@ package struct WrittenPoint: Sendable {
 
     /// The numbers of the older backup chains that must not be deleted. A chain is a full backup and its increments.
     ///
-    /// This restore point lacks the records that the backup could not read from the cluster. These older chains still
-    /// contain such records.
+    /// If the backup could not read some records from the cluster, these records are missing from this restore point.
+    /// An older chain must be kept if it still contains such records.
     package var neededChains: Set<Int64> {
         Set(state.unreadPartitions.values.filter { !$0.wasEmpty }.map(\.lastReadChain))
             .union(state.earlierCopies.values.joined().map(\.chain))
     }
 
-    /// Returns the descriptions of a partition's backups, oldest first.
+    /// Returns the backed-up copies of one partition, oldest first.
     ///
-    /// The last element describes the partition's backup in this restore point. Any other elements describe older
-    /// backups that are still waiting to be compared with a newer backup. Such a comparison detects records that the
-    /// source cluster has lost.
+    /// The result starts with the copies from older restore points that the backup still has to compare with a newer
+    /// copy, in order to detect lost records. The result ends with the copy in this restore point, if there is one.
     func copies(of id: LogID) -> [EarlierCopy] {
         let own = state.cuts[id].map {
             EarlierCopy(
@@ -43,24 +42,24 @@ package struct WrittenPoint: Sendable {
         return (state.earlierCopies[id] ?? []) + (own.map { [$0] } ?? [])
     }
 
-    /// Returns the backed-up copies of one partition that must be compared with the next restore point to detect lost
+    /// Returns the backups of one partition that the next restore point must be compared with, in order to detect lost
     /// records.
     ///
-    /// The result starts with the copies from older restore points that have not been compared yet. It normally ends
-    /// with the copy in this restore point. That last copy is omitted if the next restore point only appends records to
-    /// it, which is the case if the log ID and the backup chain stay the same.
+    /// The result always includes the backups from older restore points that are still waiting for a comparison. If the
+    /// next restore point copies the partition again from the beginning, the result also includes the backup in this
+    /// restore point. A new log ID or a new backup chain indicates such a new copy.
     ///
     /// - Parameters:
-    ///   - id: The ID of the partition's backed-up log in this restore point. The ID changes whenever the partition is
-    ///     copied again from the beginning.
-    ///   - successor: The ID of the partition's backed-up log in the next restore point.
-    ///   - next: The number of the next restore point's backup chain.
+    ///   - id: The log ID of the partition in this restore point.
+    ///   - successor: The log ID of the partition in the next restore point.
+    ///   - next: The number of the backup chain (a full backup and its increments) that contains the next restore
+    ///     point.
     func copies(of id: LogID, replacedBy successor: LogID, inChain next: Int64) -> [EarlierCopy] {
         chain == next && id == successor ? state.earlierCopies[id] ?? [] : copies(of: id)
     }
 
-    /// Returns, for each partition, the backup of that partition that covers the most offsets. This method chooses
-    /// among the backups that `copies(of:)` returns, which can include backups from older restore points.
+    /// Returns the largest backed-up copy of each partition, measured by the number of offsets. A partition can have
+    /// several copies if it was backed up again from the beginning (see `copies(of:)`).
     func largestCopies(of partitions: [RestorePoint.Partition]) -> [EarlierCopy] {
         partitions.compactMap { copies(of: $0.id).max { $0.offsetCount < $1.offsetCount } }
     }

@@ -1,32 +1,32 @@
 package import Model
 
-/// Computes a consistent cut through all logs. A *cut* is an end offset for each log. A cut is consistent if each
-/// transaction is either completely below these offsets or left out. docs/design/backup.md has the proof of the
-/// algorithm.
+/// Computes an end offset for each log, so that every transaction is either included completely or not at all. Such a
+/// set of end offsets is called a consistent *cut*. docs/design/backup.md has the proof of the algorithm.
 ///
-/// To collect the input, the backup reads the high watermarks of all logs several times, in rounds that do not overlap.
-/// Between two rounds, it asks the transaction coordinators which producers have no transaction markers in flight. The
-/// answers help to tell a producer's consecutive transactions apart.
+/// The backup collects the input in several rounds, one after the other. Each round reads the high watermarks of all
+/// logs. Between two rounds, the backup asks the transaction coordinators which producers have no transaction markers
+/// in flight. The answers help to tell where one transaction of a producer ends and the next begins.
 ///
-/// A *part* of a transaction (`TransactionPart`) consists of the batches that the transaction wrote to one partition.
-/// The algorithm starts with the first round's high watermarks as the end offsets. It then adds parts to the cut and
-/// raises the end offsets, until these rules hold:
+/// The algorithm works on *parts* (`TransactionPart`). A part is the set of batches that one transaction wrote to one
+/// partition. At first, the end offsets are the high watermarks of the first round. The algorithm then includes parts
+/// and raises the end offsets until these rules hold:
 ///
-/// 1. The cut includes each part whose commit marker is below the end offset of its log.
-/// 2. If the cut includes a part, it also includes the same producer's other committed parts. Parts that provably
-/// belong to a later transaction are exempt from this rule.
-/// 3. If an included part commits a consumer group's offset, the cut also includes the consumed partition's records and
-/// transactions below that offset.
-/// 4. All batches of an included part are below the end offset of its log.
+/// 1. If a part's commit marker is below the end offset of its log, the part is included.
+/// 2. If a part is included, the other parts of its transaction are included too.
+/// 3. If an included part commits a consumer group's offset for a partition, that partition's records and transactions
+/// below the committed offset are included too.
+/// 4. All batches of an included part are below the end offset of their log.
 ///
-/// Rule 2 can include more parts than necessary, because a transaction marker identifies only the producer and not the
-/// transaction.
+/// Rule 2 cannot be applied exactly, because a transaction marker identifies only the producer and not the transaction.
+/// To be safe, the algorithm includes all committed parts of that producer, except for the parts that provably belong
+/// to one of its later transactions.
 package struct ConsistentCut {
-    /// The input that `ConsistentCut` needs about one log in order to choose end offsets that split no transaction.
+    /// The input about one log from which `ConsistentCut` chooses end offsets that split no transaction.
     ///
-    /// The caller reads the log's high watermark several times, and copies the log up to the last value read.
-    /// `transactions` must contain the transactions that are still open at the end of that copy, and the transactions
-    /// that have ended since the first of these reads.
+    /// `highWatermarks` has several successive readings of the log's high watermark. `transactions` must contain:
+    ///
+    /// - Every transaction that has ended between the first and the last of these high watermarks.
+    /// - Every transaction that is still open at the last high watermark.
     package struct Log {
         let partition: TopicPartition
         /// The values that the caller has seen when it repeatedly read this log's high watermark, oldest first. The
@@ -65,9 +65,9 @@ package struct ConsistentCut {
     /// The end offset (exclusive) of the cut in each log.
     package private(set) var ends: [Offset]
     private let logs: [Log]
-    /// The results of the queries to the transaction coordinators. The caller runs one round of queries between every
-    /// two reads of the high watermarks, and each round produces one set. A producer is in the set if its coordinator
-    /// reported that it was not writing commit or abort markers for that producer.
+    /// The producers that had no commit or abort marker in flight, according to the transaction coordinators. The
+    /// caller alternates between reading the high watermarks and querying the coordinators. The set at index `i` is the
+    /// result of the queries between the reads `i` and `i + 1`.
     private let producersWithoutPendingMarkers: [Set<ProducerID>]
     private var partsByProducer: [ProducerID: [PartIndex]] = [:]
     private var logsByPartition: [TopicPartition: Int] = [:]
@@ -79,11 +79,11 @@ package struct ConsistentCut {
 
     /// Computes an end offset for each log, so that each transaction is either complete or absent.
     ///
-    /// The caller must have read the high watermarks at least twice. After each read except the last, it must have
-    /// asked the transaction coordinators which transaction markers they were writing.
+    /// The caller must have read the high watermarks at least twice. Between every two consecutive reads, the caller
+    /// must have asked the transaction coordinators which commit or abort markers they were writing.
     ///
-    /// - Parameter producersWithoutPendingMarkers: For each of these rounds of queries, the producers for which no
-    ///   coordinator was writing a commit or abort marker.
+    /// - Parameter producersWithoutPendingMarkers: The coordinators' answers, with one set for each interval between
+    ///   two reads. A set contains the producers for which no coordinator was writing a marker.
     package init(of logs: [Log], producersWithoutPendingMarkers: [Set<ProducerID>])
         throws(Undecided)
     {
@@ -98,9 +98,10 @@ package struct ConsistentCut {
             }
         }
         for log in logs.indices { extend(log, to: logs[log].highWatermarks[0]) }
-        // The end offsets are now the high watermarks from the first round of reads. They can split a transaction,
-        // because a coordinator may have written only some of the transaction's commit markers at that time. So include
-        // every committed transaction part, except for the parts that provably belong to a later transaction.
+        // The end offsets are now the high watermarks that the backup read first. At the time of that read, a
+        // transaction may have had its commit marker in only some of its logs. The transaction's batches in the other
+        // logs must be included too. It is not always known which batches these are. So include the batches of every
+        // committed transaction, unless they provably belong to a later transaction of their producer.
         for producer in partsByProducer.keys.sorted() {
             for index in partsByProducer[producer] ?? [] where !isLater(index, thanMarkerIn: 0) {
                 try require(index)
@@ -134,12 +135,12 @@ package struct ConsistentCut {
     private mutating func applyRules(to index: PartIndex) throws(Undecided) {
         let part = self[index]
         let reading = logs[index.log].firstReading(above: part.markerOffset)
-        // The backup reads the high watermarks of all logs repeatedly, in numbered rounds. `reading` is the first round
-        // in which this log's high watermark was above the transaction's commit marker.
+        // The backup reads the high watermarks of all logs repeatedly, in numbered rounds. `reading` is the number of
+        // the first round that saw this log's high watermark above the transaction's commit marker.
         //
-        // The transaction can also have batches in other logs. Round `reading` may have read the high watermarks of
-        // those logs too early, before these batches were written. Only the high watermarks of the next round are
-        // certain to cover the whole transaction. Throw if the next round has not happened yet.
+        // A round does not read all logs at the same instant. It may have read another log before the transaction wrote
+        // to that log. Only the following round is certain to see all of the transaction's batches, so throw if the
+        // following round has not happened yet.
         guard reading < producersWithoutPendingMarkers.count else { throw undecided(index) }
         extend(index.log, to: part.offsets.upperBound)
         for other in partsByProducer[part.producerID] ?? [] where !included.contains(other) {
@@ -156,34 +157,41 @@ package struct ConsistentCut {
         }
     }
 
-    /// Returns true if the batches at `index` certainly belong to a later transaction than a reference transaction of
-    /// the same producer.
+    /// Returns true if the transactional batches at `index` were certainly written after an earlier transaction of the
+    /// same producer had ended.
     ///
-    /// The high watermarks of all logs are read repeatedly, in numbered rounds. This method uses these rounds to put
-    /// the two transactions in order.
+    /// The backup or mirror reads the high watermarks of all logs repeatedly, in numbered rounds. This method infers
+    /// the order of the writes from the rounds in which they first appeared below a high watermark.
     ///
-    /// - Parameter reading: The number of a round in which a commit or abort marker of the reference transaction was
-    ///   already below the high watermark. The comments below call that transaction "the caller's transaction".
+    /// - Parameter reading: The number of a round in which a commit or abort marker of the earlier transaction was
+    ///   already below the high watermark.
     private func isLater(_ index: PartIndex, thanMarkerIn reading: Int) -> Bool {
         let (log, part) = (logs[index.log], self[index])
-        // Let T be the transaction whose marker was visible in round `reading`. A coordinator writes T's markers only
-        // after all of T's batches are below the high watermarks. Round `reading + 1` started after the marker was
-        // written, so all of T's batches were visible in that round. If the first batch of `part` became visible only
-        // after round `reading + 1`, `part` belongs to a later transaction than T.
+        // Call the earlier transaction T. The test below follows from the order of these events:
+        //
+        // 1. All of T's batches are below the high watermarks.
+        // 2. Only then does the coordinator write T's markers.
+        // 3. The backup reads all high watermarks (round number `reading`), and sees one of T's markers.
+        // 4. The backup reads all high watermarks again (round number `reading + 1`), and so sees all of T's batches.
+        //
+        // If the first batch of `part` was still not visible in step 4, `part` belongs to a transaction after T.
         if log.firstReading(above: part.offsets.lowerBound) > reading + 1 { return true }
-        // Check whether the marker of `part` was written too late to belong to the transaction that had ended by round
-        // `reading`. (A round is one read of all high watermarks.) Find the first round, `next`, after which the
-        // coordinator reported no markers in flight for this producer. By round `next + 1`, all markers of the ended
-        // transaction were below the high watermarks. If the marker of `part` was not yet below its log's high
-        // watermark in that round, `part` belongs to a later transaction.
+        // The commit or abort marker of `part` allows a second test, which follows from these events:
+        //
+        // 1. The backup sees one of the earlier transaction's markers in round `reading`.
+        // 2. After round `next`, the coordinator reports that it is writing no markers for this producer. So all
+        // markers of the earlier transaction have been written.
+        // 3. The backup sees all these markers in round `next + 1`.
+        //
+        // If the marker of `part` was still not visible in step 3, `part` belongs to a later transaction.
         let next = (reading..<producersWithoutPendingMarkers.count).first {
             producersWithoutPendingMarkers[$0].contains(part.producerID)
         }
         return next.map { log.firstReading(above: part.markerOffset) > $0 + 1 } ?? false
     }
 
-    /// Raises the cut's end offset in the input partition `log`, so that the backup or mirror contains the records that
-    /// a transactional application has consumed from that partition.
+    /// Makes the backup or mirror include the records that a transactional application has consumed from the partition
+    /// `log`. To do so, this method raises the end offset that has been chosen for that partition.
     ///
     /// - Parameter offset: The consumer offset that the application has committed.
     /// - Parameter reading: An index into the partition's `highWatermarks`. The high watermark at this index limits the

@@ -13,9 +13,9 @@ package struct HighWatermarkReadings {
 
     /// The high watermarks that have been read for each partition, oldest first.
     private var highWatermarks: [TopicPartition: [Offset]] = [:]
-    /// The results of the queries to the transaction coordinators, oldest first. The caller makes one query between
-    /// each two reads of the high watermarks. Each result is the set of producers for which no commit or abort marker
-    /// was being written.
+    /// The caller alternates between reading the high watermarks and querying the transaction coordinators. This array
+    /// has the result of each query, oldest first. A result is the set of producers that had no commit or abort marker
+    /// in flight.
     private var producersWithoutPendingMarkers: [Set<ProducerID>] = []
 
     package init() {}
@@ -35,8 +35,8 @@ package struct HighWatermarkReadings {
         return true
     }
 
-    /// Records the producers that had no transaction marker in flight. The caller must determine these producers after
-    /// it has read the high watermarks, and before it reads them again.
+    /// Records the result of a query to the transaction coordinators: the producers for which no commit or abort marker
+    /// was being written. The caller must make one such query between each two reads of the high watermarks.
     package mutating func record(producersWithoutPendingMarkers producers: Set<ProducerID>) {
         producersWithoutPendingMarkers.append(producers)
     }

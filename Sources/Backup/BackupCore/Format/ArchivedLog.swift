@@ -174,11 +174,12 @@ extension BatchFingerprint: BackupCodable {
     }
 }
 
-/// The encoding of a `TransactionPart` omits two fields that the backup does not need:
+/// The backup encoding of a `TransactionPart`, which describes what one transaction has written to one partition. The
+/// encoding omits two fields:
 ///
 /// - The transaction marker. The backup stores only open transactions, which have no marker yet.
-/// - The offset commits. They occur only in `__consumer_offsets`, and the backup stores no `TransactionPart` for that
-///   topic.
+/// - The committed group offsets. They occur only in `__consumer_offsets`, and the backup stores no transactions for
+///   that topic.
 extension TransactionPart: BackupCodable {
     init(from reader: inout ByteReader) throws(DecodeError) {
         self.init(

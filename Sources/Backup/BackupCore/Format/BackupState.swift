@@ -1,11 +1,12 @@
 package import Bytes
 package import Model
 
-/// The state of a backup as of one object in its chain. A chain is a sequence of stored objects: a full copy of the
-/// cluster, followed by increments. Each object stores the changes to this state since the previous object, and a
-/// checkpoint object stores the whole state.
+/// The state that a backup had when it wrote a particular backup object. If that object contains a restore point, the
+/// state describes the cluster at that restore point.
 ///
-/// If the object contains a restore point, this state describes the cluster at that restore point.
+/// A backup writes a sequence of objects, which begins with a full copy of the cluster and continues with increments.
+/// Most objects store only how the state has changed since the previous object. A checkpoint object stores the whole
+/// state.
 package struct BackupState: Equatable, Sendable {
     package internal(set) var logs: [LogID: ArchivedLog] = [:]
     package internal(set) var cuts: [LogID: LogCut] = [:]
@@ -23,8 +24,8 @@ package struct BackupState: Equatable, Sendable {
     /// The last copied batch of each log.
     var lastBatches: [LogID: BatchFingerprint] = [:]
     package internal(set) var nextLogID = LogID(0)
-    /// A time before which all committed records have been copied. It is the start time of the last pass that fetched
-    /// all logs up to their high watermarks.
+    /// The backup contains every record that was committed before this time. Each time the backup has fetched all logs
+    /// up to their high watermarks, it sets this value to the time at which that round of fetches began.
     var caughtUpTime = Timestamp.none
     package internal(set) var timeline = BackupTimeline()
     /// The partitions that the backup could not read when it took the restore point.
@@ -37,8 +38,8 @@ package struct BackupState: Equatable, Sendable {
     /// -1. All earlier objects of the chain were intact too.
     package internal(set) var verifiedSequence: Int64 = -1
     var retentionSummaries: [LogID: RetentionSummary] = [:]
-    /// The size in bytes of all copied batches of each log. The size is stored apart from `retentionSummaries`, because
-    /// it changes far more often.
+    /// For each log, the total size in bytes of the batches that the backup has copied. This total is not a field of
+    /// `RetentionSummary`, because the total changes far more often than the fields of that type.
     var copiedBytes: [LogID: Int64] = [:]
     /// For each log, the offset from which the backup has copied the log without interruption, up to the last backed-up
     /// batch.

@@ -45,15 +45,17 @@ package struct BackupTimeline: Equatable, Sendable {
         /// The affected topic, or an empty name if the event does not belong to one topic.
         package internal(set) var topic: Identifier = ""
         var topicID = TopicID.zero
-        /// The total size of the affected partitions before the event, measured in offsets (end offset minus start
-        /// offset). If the event only advances log start offsets, as DeleteRecords does, the value is instead the
-        /// number of removed offsets.
+        /// The number of offsets that this timeline event affects.
+        ///
+        /// If the event only advances log start offsets, as DeleteRecords does, the value is the number of removed
+        /// offsets. For other events, the value is the total length (end offset minus start offset) that the affected
+        /// partitions had before the event.
         package internal(set) var offsetCount: Int64 = 0
         /// The sum of the end offsets of the partitions that this timeline event affects, as they were before the
         /// event.
         var endOffsetSum: Int64 = 0
-        /// The time at which retention would have deleted the lost records, or `.none` if no records are lost. After
-        /// this time, the event no longer counts as a loss.
+        /// The time until which this timeline event counts as a data loss, or `.none` if the event lost no records.
+        /// After this time, the topic's retention would have deleted the lost records anyway.
         var lossExpiry = Timestamp.none
 
         func isLoss(at time: Timestamp) -> Bool { time < lossExpiry }
@@ -65,8 +67,8 @@ package struct BackupTimeline: Equatable, Sendable {
     /// The latest time that the backup format can store. As an expiry time, this value means "never expires".
     static let never = Timestamp(1 << 48)
 
-    /// The events of the timeline. The dictionary key is a number that increases with each new event. An event keeps
-    /// its key, so a backup object has to store only the events that have changed since the previous object.
+    /// The events of the timeline, keyed by a sequence number that never changes. Each backup object stores only the
+    /// entries of this dictionary that have changed since the previous backup object.
     var entries: [Int64: Event] = [:]
     /// The longest time between two restore points that does not count as an outage of the backup.
     var pointDistanceMaxMs: Int64 = 0

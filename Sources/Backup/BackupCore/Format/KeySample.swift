@@ -19,12 +19,12 @@ struct KeySample: Equatable, Sendable {
         /// The producer ID of the sampled record while the record's transaction is open. The value is `.none` if the
         /// record is not part of an open transaction.
         var openProducer = ProducerID.none
-        /// True if the backup, while copying the partition again from the beginning, has found a record with this key
-        /// below `offset`.
+        /// True if the backup has found an older record with this key (below `offset`) while it was copying the
+        /// partition again from the beginning.
         ///
-        /// This flag distinguishes a deleted key from lost data when the record at `offset` is missing. If a tombstone
-        /// had deleted the key, compaction would have removed the older record too. So if the older record still
-        /// exists, the source cluster has lost the record at `offset`.
+        /// The flag matters if the sampled record at `offset` has disappeared from the source cluster. A tombstone for
+        /// the key would have made compaction remove both records. If the older record still exists, the key was not
+        /// deleted, so the source cluster has lost the sampled record.
         var hasOlderRecord = false
     }
 
@@ -37,19 +37,21 @@ struct KeySample: Equatable, Sendable {
     /// the offset of a record in an earlier copy. The backup removes the entry when it copies a record with the same
     /// key at that offset or at a higher offset.
     private(set) var expected: [Entry] = []
-    /// The time at which an earlier backup copy of the partition last reached the end of the log. The keys in
-    /// `expected` were sampled from that copy. If the keys come from several earlier copies, this is the time of the
-    /// oldest copy.
+    /// The time at which the keys in `expected` were last known to exist in the partition. The backup had read the
+    /// partition to its end at that time. If the keys were sampled during several passes over the partition, this is
+    /// the time of the earliest pass.
     private var expectedSince = Timestamp.none
 
     init() {}
 
-    /// Creates the key sample for a partition that the backup is about to copy again from the beginning.
+    /// Creates an empty sample of record keys for a partition that the backup is about to copy again from the
+    /// beginning.
     ///
-    /// The keys that were sampled from the previous copy should appear in the new copy too, so this initializer stores
-    /// them in `expected`. It omits the keys from transactions that were still open.
+    /// To detect lost records, the backup checks that the keys sampled from the previous copy also appear in the new
+    /// copy. This initializer stores these keys in `expected`, except for the keys from transactions that were still
+    /// open.
     ///
-    /// - Parameter earlier: The key sample of the previous copy.
+    /// - Parameter earlier: The keys that were sampled from the previous copy.
     /// - Parameter readTime: The time at which the previous copy last reached the end of the log.
     init(replacing earlier: KeySample, readTime: Timestamp) {
         let committed = earlier.newest.filter { $0.openProducer == .none }
@@ -116,10 +118,10 @@ struct KeySample: Equatable, Sendable {
         }
     }
 
-    /// Ends the check for lost records, and discards the record keys in `expected`.
+    /// Discards `expected`, the sample of record keys from the backup's earlier copy of the partition.
     ///
-    /// When the backup copies a partition a second time, `revealsRewind` checks that these keys from the first copy
-    /// still exist. Call `revealsRewind` before this method.
+    /// `revealsRewind` needs this sample to check whether the partition has lost records since that copy. Call this
+    /// method only after that check.
     mutating func endComparison() { (expected, expectedSince) = ([], .none) }
 }
 

@@ -40,9 +40,11 @@ package struct ObjectManifest: Equatable, Sendable {
     /// The sequence number of the backup object that holds the first restore point since the wall clock last jumped
     /// backwards. The value is -1 if the clock has never jumped backwards during this backup chain.
     package internal(set) var clockSetBackSequence: Int64 = -1
-    /// The encoded manifest of the previous backup object, without the sizes and checksums of its chunks. If the
-    /// previous object is lost, a reader uses this copy to rebuild the `BackupState` of the later objects. The value is
+    /// A copy of the previous backup object's manifest, without the sizes and checksums of the chunks. The copy is
     /// empty in the first object of a backup chain.
+    ///
+    /// Each manifest stores changes to the `BackupState`. If the previous object is lost, this copy still provides that
+    /// object's changes.
     var previousCopy = SharedBytes.empty
 
     var isCheckpoint: Bool { checkpointSequence == name.sequence }
@@ -50,10 +52,11 @@ package struct ObjectManifest: Equatable, Sendable {
     /// True if this backup object completes a restore point.
     package var hasPoint: Bool { newestPointSequence == name.sequence }
 
-    /// Encodes this manifest without the sizes and checksums of its chunks. The next backup object stores the result in
-    /// `previousCopy`. A reader uses that copy if the backup object that contains this manifest is lost.
+    /// Encodes a spare copy of this manifest, without the sizes and checksums of the chunks. The backup stores the copy
+    /// in the next backup object (`previousCopy`), so that the manifest can still be read if its own object is lost.
     ///
-    /// - Parameter unlisted: The backup object's chunks, if `ObjectCodec` has not added them to this manifest yet.
+    /// - Parameter unlisted: Chunks of this backup object that are not in `chunks` yet. The copy lists these chunks
+    ///   too.
     func encodedCopy(adding unlisted: [LogChunk] = []) -> SharedBytes {
         var copy = self
         copy.previousCopy = .empty

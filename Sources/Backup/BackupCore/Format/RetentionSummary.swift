@@ -20,8 +20,8 @@ package struct RetentionLimits: Equatable, Sendable {
         (self.ageMs, self.bytes) = (limit(ageMs), limit(bytes))
     }
 
-    /// Raises the time limit and the size limit separately to the values in `other`, wherever `other` retains more
-    /// records. The value -1 (no limit) counts as the highest value.
+    /// Sets the time limit to the larger of this time limit and the time limit of `other`, and does the same for the
+    /// size limit. The value -1 means no limit, and counts as larger than any other value.
     mutating func raise(to other: RetentionLimits) {
         ageMs = min(ageMs, other.ageMs) < 0 ? -1 : max(ageMs, other.ageMs)
         bytes = min(bytes, other.bytes) < 0 ? -1 : max(bytes, other.bytes)
@@ -34,10 +34,11 @@ package struct RetentionLimits: Equatable, Sendable {
     }
 }
 
-/// The offsets and timestamps of a few batches of one log, and the longest retention settings that the log has had in
-/// this backup chain. When the log start offset advances, the backup uses this summary to decide whether regular
-/// retention has deleted the records, or whether DeleteRecords or a lowered retention setting has deleted them early
-/// (docs/design/backup.md).
+/// The data from which the backup decides whether a log's records were deleted too early (docs/design/backup.md). For
+/// example, DeleteRecords or a lowered retention setting can delete records before they would normally expire.
+///
+/// The summary holds the offsets and timestamps of a few batches. It also holds the highest retention limits that the
+/// log has had since the last full backup.
 struct RetentionSummary: Equatable, Sendable {
     struct Sample: Equatable, Sendable {
         let baseOffset: Offset
@@ -46,9 +47,8 @@ struct RetentionSummary: Equatable, Sendable {
         let position: Int64
     }
 
-    /// Determines how many of the log's batches are recorded in `samples`. The target distance between two samples is
-    /// the log's length in offsets divided by this value. The actual distance varies, but `samples` always has fewer
-    /// than 20 entries.
+    /// Controls the distance between the batches in `samples`. With a value of 8, the distance is about one eighth of
+    /// the log's offset range. The distance varies, but `samples` always has fewer than 20 entries.
     private static let spacingDivisor: Int64 = 8
 
     /// The sampled batches in offset order. Only the first sampled batch can be below the log start offset.
@@ -75,11 +75,10 @@ struct RetentionSummary: Equatable, Sendable {
         }
     }
 
-    /// Records the log's current start offset and the topic's current retention limits.
+    /// Updates this summary with the log's current start offset and the topic's current retention limits.
     ///
-    /// `samples` describes a few of the log's batches. This method drops the samples that start at or below `logStart`,
-    /// except for the last such sample. It also raises the stored `retention.ms` and `retention.bytes` if the current
-    /// values are higher. It never lowers them.
+    /// - Of the sampled batches that start at or below `logStart`, the summary keeps only the newest batch.
+    /// - For `retention.ms` and for `retention.bytes`, the summary keeps the highest value that it has seen.
     mutating func update(logStart: Offset, limits current: RetentionLimits?) {
         samples.removeFirst(samples.lastIndex { $0.baseOffset <= logStart } ?? 0)
         guard var raised = current else { return }
@@ -105,9 +104,9 @@ struct RetentionSummary: Equatable, Sendable {
         guard limits.expiry(ofRecordAt: newest).rawValue > now.rawValue + tolerance else {
             return nil
         }
-        // The records were deleted too early. Return the time at which the last deleted record should have expired.
-        // That record's timestamp is unknown: `newest` is only the highest timestamp in a few sampled batches. So
-        // assume the latest plausible timestamp, which is the later of `now` and `newest`.
+        // The records were deleted too early. Return the time until which retention would have kept all of them. The
+        // samples cover only a few batches, so a deleted record can be newer than `newest`. To be safe, assume that the
+        // last deleted record was written just now, or at `newest` if that time is later.
         return limits.expiry(ofRecordAt: max(newest, now))
     }
 }
@@ -154,8 +153,8 @@ extension RetentionLimits: BackupCodable {
 }
 
 extension BackupState {
-    /// Adds copied batches to the summary of their log. A producer can choose any timestamp, so this method limits the
-    /// timestamps to the values that the format can store.
+    /// Adds batches that the backup has copied to the `RetentionSummary` of `log`. A producer can choose any timestamp,
+    /// so this method clamps the batches' timestamps to the range that the backup's file format can store.
     mutating func addToSummary(
         of log: LogID, _ batches: [(baseOffset: Offset, maxTimestamp: Timestamp, size: Int)],
         logStart: Offset

@@ -11,18 +11,18 @@ package struct OffsetCoverage: Sendable {
     package private(set) var state = BackupState()
     /// For each log, the contiguous range of offsets that ends with the log's newest chunk.
     private var covered: [LogID: Range<Offset>] = [:]
-    /// True if `state` is up to date with the last checked backup object. After an unreadable object has been skipped,
-    /// the value is false until the next object that stores the whole `BackupState` (a checkpoint).
+    /// True if `state` reflects all backup objects that have been processed so far. Skipping an unreadable object sets
+    /// the value to false. The value becomes true again at the next object that stores the whole `BackupState`.
     package private(set) var hasState = false
     private var hasSkipped = false
 
     package init() {}
 
-    /// Returns the sequence number of the last checkpoint before the backup object number `sequence`. A checkpoint is a
-    /// backup object that stores the whole `BackupState`.
+    /// Returns the sequence number of the last checkpoint before the backup object with the number `sequence`. A
+    /// checkpoint is a backup object that stores the whole `BackupState`.
     ///
-    /// A check for missing offsets can start only at a checkpoint. To check the object `sequence` against its
-    /// predecessor, pass all objects from the returned checkpoint through `sequence` to `check`.
+    /// The method `check` must start at a checkpoint. To find out whether offsets are missing between object `sequence`
+    /// and the previous object, call `check` for each object from the returned checkpoint through `sequence`.
     package static func checkpoint(before sequence: Int64) -> Int64 {
         max(0, sequence - 1) / BackupSession.checkpointInterval * BackupSession.checkpointInterval
     }
@@ -31,13 +31,15 @@ package struct OffsetCoverage: Sendable {
     /// state (a checkpoint).
     package mutating func skipObject() { (hasState, hasSkipped) = (false, true) }
 
-    /// Checks the next object of the backup chain for missing offsets. The check uses the offset ranges that `manifest`
-    /// lists for the object's chunks. A chunk is a run of record batches of one log.
+    /// Checks that no offsets are missing between the previous backup object and the object that `manifest` describes.
+    /// A backup is a sequence of such objects in an object store, and the caller must pass them in order.
     ///
-    /// The first call must pass a checkpoint, which is an object that stores the whole `BackupState`. The objects
-    /// before that checkpoint are assumed to be complete.
+    /// The first object passed must store the whole `BackupState` (`manifest.isCheckpoint`). This method assumes that
+    /// the objects before it lack no offsets.
     ///
-    /// - Parameter chunks: The chunks whose individual batches are validated as well.
+    /// - Parameter manifest: The object's table of contents, which lists the offset ranges in the object.
+    /// - Parameter chunks: Record batches that the caller has read from the object. This method also validates each of
+    ///   these batches.
     package mutating func check(_ manifest: ObjectManifest, chunks: [LogChunk]) throws(BackupError)
     {
         for chunk in chunks { try checkBatches(of: chunk, in: manifest.name) }

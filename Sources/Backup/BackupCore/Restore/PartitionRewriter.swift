@@ -17,10 +17,11 @@ package struct PartitionRewriter: Sendable {
         package let bytes: SharedBytes
     }
 
-    /// The highest offset for which a restore can keep the records' original offsets.
+    /// A restore can keep the records' original offsets only if the partition's end offset is at most this value.
     ///
     /// To keep the offsets, the restore fills the new log with empty batches from offset 0 up to the first record. Each
-    /// empty batch covers at most `batchOffsetsMax` offsets, so higher offsets would need too many batches.
+    /// empty batch covers at most `batchOffsetsMax` offsets, so a partition with higher offsets could need too many
+    /// batches.
     package static let keptOffsetMax = Offset(1 << 42)
     /// The target size of a batch in bytes, before compression. Once a batch has reached this size, the next record
     /// starts a new batch.
@@ -95,7 +96,8 @@ package struct PartitionRewriter: Sendable {
 
     /// Returns the batches for the records that were added since the last call.
     ///
-    /// - Parameter isLast: Whether all records have been added. The batches then reach up to `endOffset`.
+    /// - Parameter isLast: True if no more records will be added. In that case, the returned batches cover all
+    ///   remaining offsets below `endOffset`, including offsets that have no record.
     package mutating func takeBatches(isLast: Bool) throws(BackupError) -> [Batch] {
         let end = max(pending.last?.offset.next ?? written, isLast ? endOffset : .zero)
         var records = pending[...]

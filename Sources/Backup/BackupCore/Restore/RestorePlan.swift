@@ -22,9 +22,11 @@ package struct RestorePlan: Sendable {
     /// The amount that is added to each leader epoch, so that the new epoch exceeds any epoch that clients may have
     /// seen since the restore point.
     static let epochIncrease: Int32 = 1_000
-    /// The amount by which the restore raises the leader epochs of a tiered topic that keeps using its remote segments
-    /// in the source cluster's bucket (an *attached* topic). The amount is large so that the source cluster, if it is
-    /// still running, does not reach the leader epochs of the restored cluster.
+    /// The step by which the restore raises the leader epochs of a tiered topic that keeps using its remote segments in
+    /// the source cluster's bucket.
+    ///
+    /// The source cluster may still be running, and each of its elections increases its own leader epoch. The step is
+    /// large so that the source cluster's epochs stay below the restored cluster's epochs.
     private static let attachedEpochStep: Int64 = 100_000
     /// The gap between the highest producer ID in the backup and the first producer ID that the restored cluster
     /// allocates. The gap also skips the IDs of producers that have no batch in the backup.
@@ -89,14 +91,13 @@ package struct RestorePlan: Sendable {
     }
 
     /// Returns the first leader epoch of a restored topic that keeps using its remote segments in the source cluster's
-    /// bucket (an *attached* topic). Returns nil if the epoch would be too close to the largest possible epoch.
+    /// bucket. Returns nil if the epoch would be too close to the largest possible epoch.
     ///
-    /// The method starts with the restore point's highest epoch. It adds `attachedEpochStep` repeatedly, until the
-    /// result exceeds `lastStoredEpoch` by more than half a step.
+    /// The result is the restore point's highest epoch plus a multiple of 100,000 (`attachedEpochStep`). The method
+    /// chooses the smallest multiple that puts the result more than 50,000 above `lastStoredEpoch`.
     ///
-    /// Each node computes the epoch separately. If the source cluster is still electing leaders, the nodes can see
-    /// slightly different values of `lastStoredEpoch`. The step is much larger than these differences, so the nodes
-    /// still get the same result.
+    /// This coarse rounding lets all nodes compute the same epoch independently. If the source cluster is still
+    /// electing leaders, the nodes can see slightly different values of `lastStoredEpoch`.
     ///
     /// - Parameter lastStoredEpoch: The highest epoch of the topic's segments in the bucket, including segments that a
     ///   previously restored cluster has uploaded.
@@ -163,11 +164,13 @@ package struct RestorePlan: Sendable {
 
     // MARK: Generated batches
 
-    /// Returns the batches that the restore generates and appends to a partition at `offset`.
+    /// Generates the final batches that a restore writes to `partition`, starting at `offset`. Their content depends on
+    /// the partition:
     ///
-    /// - A partition from the backup gets the markers that end its open transactions.
-    /// - The schema registry's partition also gets records that prevent the reuse of schema IDs (see `SchemaIDs`).
-    /// - A partition of `__consumer_offsets` gets the committed offsets of the groups.
+    /// - If the partition's records come from the backup, the batches are the commit or abort markers for the
+    ///   transactions that are still open.
+    /// - For the schema registry's partition, an additional batch prevents the reuse of schema IDs (see `SchemaIDs`).
+    /// - For a partition of `__consumer_offsets`, the batches contain the committed offsets of the consumer groups.
     package func closingBatches(
         of partition: Partition, at offset: Offset
     ) throws(BackupError) -> [SharedBytes] {

@@ -11,8 +11,8 @@ package struct ObjectDamage: Sendable {
     /// The topics that had record batches in the unreadable part of the backup object, in ascending order. The value is
     /// nil if these topics are unknown.
     package let topics: [Identifier]?
-    /// For each log in `logs`, the offset up to which the backup had copied the log when it wrote `object`. A log has
-    /// no entry if that offset is unknown.
+    /// How far the backup had copied each affected log when it wrote the damaged object. A log is affected if it had
+    /// batches in the unreadable part of that object. The dictionary omits a log whose progress is unknown.
     fileprivate let progress: [LogID: LogProgress]
 
     /// Creates the description of a backup object that is missing or corrupt.
@@ -49,13 +49,13 @@ package struct LostRange: Sendable {
         "\(damage.error) \(offsets.label(in: partition)) cannot be restored."
     }
 
-    /// Returns the placeholder batches that the restore writes to the log instead of the lost records. The batches
-    /// include an abort marker for each transaction in `open`.
+    /// Returns placeholder batches for the offsets of this range, whose records cannot be restored. The restore writes
+    /// these batches to the log. They include an abort marker for each transaction in `open`.
     ///
-    /// Each marker takes up one offset, so the lost range may be too short for all markers. If it is too short, the
-    /// method omits the markers of the transactions that are known to continue after the range.
+    /// Each marker takes up one offset. If this range has too few offsets for all markers, the method omits the markers
+    /// of the transactions that are known to continue after the range.
     ///
-    /// - Parameter open: The transactions that are open at the start of the lost range.
+    /// - Parameter open: The transactions that are open at the start of this range.
     package func replacementBatches(
         aborting open: [(producerID: ProducerID, epoch: Int16)], leaderEpoch: LeaderEpoch
     ) throws(BackupError) -> [SharedBytes] {
@@ -79,16 +79,18 @@ package struct LostRange: Sendable {
     }
 }
 
-/// The offsets that a restore still has to read from the backup. The caller passes in the objects of a backup chain in
-/// order, and `RestoreSelection` reports the offsets that are lost because objects are damaged (docs/design/backup.md).
+/// Tracks which offsets of each log a restore still has to read from the backup (docs/design/backup.md). The caller
+/// passes in the backup objects in the order in which they were written. If an object is damaged, this type reports the
+/// offset ranges that cannot be restored as a result.
 package struct RestoreSelection: Sendable {
     private struct Log {
         let partition: RestorePoint.Partition
         /// The first offset that is neither restored nor known to be lost.
         var next: Offset
-        /// The number of entries that `damages` had when the restore last read batches of this log. If the restore
-        /// later finds that offsets of this log are missing, only a damaged backup object that was added to `damages`
-        /// since then can be the cause.
+        /// The length of the list `damages` at the time when the restore last read batches of this log.
+        ///
+        /// If the restore finds a gap in this log, it must determine which damaged backup objects may have held the
+        /// missing offsets. Only the entries of `damages` from this index on are candidates.
         var damageCount = 0
 
         var end: Offset { partition.cut.offsets.upperBound }
@@ -98,9 +100,11 @@ package struct RestoreSelection: Sendable {
     private var logs: [LogID: Log] = [:]
     private var damages: [ObjectDamage] = []
 
-    /// Selects the offsets that `partitions` have in the restore point.
+    /// Creates the selection of the records to restore. For each of `partitions`, the selection covers the offset range
+    /// that the restore point `point` lists for the partition.
     ///
-    /// - Parameter restored: The offset up to which each log has been restored already.
+    /// - Parameter restored: The offset up to which each log has been restored already. The selection skips the records
+    ///   below that offset.
     package init(
         _ partitions: [RestorePoint.Partition], of point: RestorePoint,
         restored: [LogID: Offset] = [:]
@@ -129,9 +133,9 @@ package struct RestoreSelection: Sendable {
         _ chunks: [ObjectManifest.Chunk], of object: ObjectName, isLast: Bool
     ) throws(BackupError) -> [LostRange] {
         var lost: [LostRange] = []
-        // When a log has missing offsets, the restore looks for the cause among the damaged objects that follow the
-        // log's last readable chunk. `earlierCount` is the index in `damages` at which that search will start. The
-        // search must include `object` itself, because `object` can have a corrupt chunk after its readable chunks.
+        // Each log remembers how many entries of `damages` precede its last readable chunk. If offsets of the log are
+        // missing later, only the subsequent entries can be the cause. Do not count the entry for `object` itself,
+        // because the corrupt part of `object` can come after the chunks that were just read.
         let earlierCount = damages.count - (damages.last?.object == object ? 1 : 0)
         for chunk in chunks where needs(chunk) {
             guard let log = logs[chunk.log] else { continue }

@@ -22,8 +22,8 @@ package struct RestoreVerdict: Sendable {
     package struct Gap: Sendable {
         package let partition: TopicPartition
         package let offsets: Range<Offset>
-        /// The time of an earlier restore point that contains some of the records at `offsets`. The value is nil if the
-        /// backup never had any of these records.
+        /// The time of an earlier restore point from which some of the skipped records can still be restored, or nil if
+        /// there is no such restore point.
         package let earlierTime: Timestamp?
     }
 
@@ -53,8 +53,8 @@ package struct RestoreVerdict: Sendable {
     /// The events in which the source cluster lost records before the restore point, oldest first. The operator must
     /// accept each loss with `--accept-loss` before a restore.
     package let losses: [BackupTimeline.Event]
-    /// The events in the `BackupTimeline` that report that normal retention removed more than half of a topic's
-    /// offsets. Unlike data losses, these events do not stop a restore.
+    /// The occasions on which normal retention removed more than half of a topic's offsets between two restore points.
+    /// These deletions do not count as data loss, so they do not stop a restore.
     package let largeRetentionDeletions: [BackupTimeline.Event]
     /// The partitions that the backup could not read for this restore point, in ascending order.
     package let unreadPartitions: [(partition: TopicPartition, unread: UnreadPartition)]

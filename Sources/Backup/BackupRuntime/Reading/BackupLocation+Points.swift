@@ -107,12 +107,13 @@ extension BackupLocation {
         }
     }
 
-    /// Searches `chains` for the newest restore point that is not after `time`, starting with the newest backup chain.
-    /// The method calls itself for the older chains.
+    /// Finds the newest restore point at or before `time`. The method searches the newest backup chain in `chains`. If
+    /// that chain has no such restore point, the method calls itself with the older chains.
     ///
     /// - Parameters:
-    ///   - laterPoint: The time of the first restore point in the newer chains, which have already been searched.
-    ///   - laterDamage: The error that explains why a newer chain has no readable restore point.
+    ///   - laterPoint: The time of the oldest restore point in the chains that were already searched, if there is one.
+    ///   - laterDamage: The read error of an already searched chain, if that error left the chain without a readable
+    ///     restore point.
     private func findPoint(
         at time: Timestamp?, in chains: ArraySlice<ChainListing>, laterPoint: Timestamp?,
         laterDamage: BackupError? = nil, then: @escaping Completion<LocatedPoint>
@@ -148,12 +149,12 @@ extension BackupLocation {
         }
     }
 
-    /// Fails if the requested `time` is ambiguous. If the backup's clock was set back after the restore point `found`
-    /// was taken, the clock can have shown `time` twice. `time` then selects both `found` and a later restore point.
-    /// The backup cannot tell when its clock was correct, so the error names both restore points.
+    /// Fails if `time` matches both the restore point `found` and a later restore point. This can happen if the
+    /// backup's clock was set back after `found` was taken, so that the clock showed `time` twice. The error names both
+    /// restore points, because the backup cannot tell whether its clock was correct before or after the change.
     ///
-    /// - Parameter head: The manifest of the newest backup object to consider. The method starts at this object, and
-    ///   works backward through the times at which the clock was set back.
+    /// - Parameter head: The manifest of the newest backup object to consider. The method examines the clock changes up
+    ///   to this object, from newest to oldest.
     private func checkClock(
         at time: Timestamp, selects found: LocatedPoint, upTo head: ObjectManifest,
         then: @escaping Completion<LocatedPoint>
@@ -255,9 +256,12 @@ extension BackupLocation {
         }
     }
 
-    /// Extends the error for an unreadable backup object with the time of the newest restore point before that object,
-    /// and passes the result to `then`. The error stays unchanged if it is not about an unreadable object, or if the
-    /// object store fails during the search for that restore point.
+    /// Adds advice to an error about the unreadable backup object `name`, and passes the error to `then`. The advice
+    /// names the newest restore point that was written before that object, so that the user can restore that point
+    /// instead.
+    ///
+    /// Other kinds of errors are passed on unchanged. The error is also passed on unchanged if the lookup of the
+    /// restore point fails.
     package func explain(
         _ error: BackupError, at name: ObjectName, then: @escaping (BackupError) -> Void
     ) {

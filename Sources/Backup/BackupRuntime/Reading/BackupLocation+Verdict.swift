@@ -21,15 +21,15 @@ extension RestoreVerdict {
 }
 
 extension BackupLocation {
-    /// Predicts the result of restoring all topics of a restore point. The result lists the records that the restore
-    /// could not recover. The backup and restore commands share this method, so that they report the same result. A
-    /// restore of individual topics does not use this method (docs/design/backup.md).
+    /// Predicts which records would be lost in a restore of all topics from the restore point `source`. The backup and
+    /// restore commands both call this method, so their predictions agree. A restore of individual topics does not use
+    /// this method (docs/design/backup.md).
     ///
     /// - Parameters:
-    ///   - readsRecords: Whether to read all records, which is necessary to detect corrupt backup objects. If the value
-    ///     is false, the method reads only the objects' manifests, and does so only if a backup object is missing.
-    ///   - starts: The offset at which the restore starts to read a log from the backup. The dictionary has an entry
-    ///     for each log whose earlier records stay in tiered storage.
+    ///   - readsRecords: True to read all records, which is the only way to detect corrupt backup objects. If false,
+    ///     the method checks only for missing objects. If an object is missing, it reads the other objects' manifests.
+    ///   - starts: For each log whose older records stay in tiered storage, the first offset that the restore reads
+    ///     from the backup.
     ///   - onProgress: Receives the size in bytes of each object that has been read.
     package func verdict(
         on source: LocatedPoint, readsRecords: Bool, starts: [LogID: Offset] = [:],

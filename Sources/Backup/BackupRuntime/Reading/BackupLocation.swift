@@ -16,8 +16,8 @@ package struct ChainListing: Sendable {
     package fileprivate(set) var sizes: [Int64: Int64] = [:]
     /// The first backup object that is missing although later objects exist.
     package fileprivate(set) var missingObject: ObjectName?
-    /// The object names that the chain's `backup-end-*` objects point to, in ascending order. The backup writes a
-    /// `backup-end-*` object to record which backup object holds the newest restore point.
+    /// The names of the backup objects that have been recorded as holding the newest restore point, in ascending order.
+    /// The backup records each such name by writing a small `backup-end-*` object.
     fileprivate(set) var endPointers: [ObjectName] = []
 
     package var lastSequence: Int64 { sequences.last ?? -1 }
@@ -122,8 +122,10 @@ package struct BackupLocation: Sendable {
         return BackupError("A request to \(url) failed: \(cause) \(remedy)")
     }
 
-    /// Lists the backup chains in ascending order. The result includes a chain whose objects have all been removed, if
-    /// the chain's end pointer (`backup-end-*`) remains.
+    /// Lists the backup chains in ascending order. A chain is a full backup and its increments.
+    ///
+    /// Each chain also has a small `backup-end-*` object that names the chain's newest restore point. A chain is listed
+    /// even if only that object remains.
     package func listChains(then: @escaping Completion<[ChainListing]>) {
         var chains: [Int64: ChainListing] = [:]
         // List the end pointers (`backup-end-*`) first, and the backup objects second. An end pointer names the object

@@ -23,15 +23,14 @@ package struct ScannedObject: Sendable {
     package let size: Int64
 }
 
-/// A reader that returns consecutive objects of a backup chain in order, and downloads the next objects in advance
-/// (docs/design/backup.md). The reader skips a damaged object, unless a restore needs records from that object. In that
-/// case, the scan fails.
+/// Reads consecutive objects of a backup chain (a full backup and its increments) in order, and downloads the next
+/// objects in advance (docs/design/backup.md). Restores and `backup verify` both use this type.
 ///
-/// The reader also checks that no offsets are missing between one object and the next. Restores and `backup verify`
-/// share this check.
+/// If a restore needs records from a damaged object, the scan fails. The scan skips all other damaged objects.
 ///
-/// The check needs the complete `BackupState`, but only some objects (checkpoints) store the complete state. To rebuild
-/// the state, the reader first reads the metadata of the earlier objects, starting at the latest checkpoint.
+/// The scan also checks that no offsets are missing between one object and the next. This check needs the state of all
+/// backed-up logs (`BackupState`), which only *checkpoint* objects store in full. The scan therefore first reads the
+/// metadata of the objects from the preceding checkpoint up to the first requested object.
 package final class ObjectScan {
     /// The limits on the number and total size of the backup objects that are read ahead. A single object may exceed
     /// the size limit.
@@ -49,8 +48,8 @@ package final class ObjectScan {
     /// A predicate that receives a range of offsets that is lost because of a damaged backup object. The predicate
     /// returns true if the scan may continue without these offsets.
     package var acceptsLoss: (LostRange) -> Bool = { _ in false }
-    /// The check that the backup contains all offsets of every restore point. So far, the check has seen the backup
-    /// objects that this scan has returned.
+    /// Checks that the backup contains all offsets of every restore point. The result covers only the backup objects
+    /// that this scan has returned so far.
     private(set) var coverage = OffsetCoverage()
     private(set) var damages: [ObjectDamage] = []
     private let range: Range<Int64>

@@ -41,12 +41,12 @@ package final class NodeRestore {
     /// The sequence number of the first backup object that this restore has not applied completely, because the object
     /// is damaged or has batches beyond the restore point. If the restore is run again, it starts at this object.
     private var firstUnfinishedObject: Int64?
-    /// For each log, the first offset that was lost because of a damaged backup object. If the restore is run again, it
-    /// resumes at this offset, because someone may have repaired the object in the meantime.
+    /// For each log, the first offset that could not be restored because a backup object is damaged. If the operator
+    /// runs the restore again, the new run starts at this offset, in case the object has been repaired.
     private var firstLostOffsets: [LogID: Offset] = [:]
-    /// The time of the newest restore point that this restore has passed on its way to the requested point. The data up
-    /// to that time has fit on the disk. If the disk fills up later, the error message suggests restoring to that time
-    /// instead.
+    /// The time of the newest restore point in the backup objects that have been written to disk so far. If the disk
+    /// fills up before the restore is complete, the error message suggests this earlier restore point, because its data
+    /// is known to fit.
     private var writtenPointTime = Timestamp.none
 
     /// Checks the log directories and reads the progress of an earlier restore. The initializer does not write to disk.

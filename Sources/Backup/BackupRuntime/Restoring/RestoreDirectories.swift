@@ -48,9 +48,8 @@ package struct RestoreDirectories: Sendable {
                     "\(directory) is not empty, and a restore never replaces a node's data. Move the "
                         + "directory away, or change log.dirs. \(next)")
             }
-            // This directory has a restore progress file, but the node's metadata directory has no such file. This
-            // directory therefore comes from the restore of another node, and that node may already have used the
-            // directory.
+            // Reject a directory that is left over from a different restore, because a node may already have run on it.
+            // Such a directory has a restore progress file, while this node's metadata directory has none.
             if !names.isEmpty,
                 !fileSystem.exists(PathName.join(metadataDirectory, RestoreProgress.fileName))
             {

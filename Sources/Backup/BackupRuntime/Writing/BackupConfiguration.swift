@@ -30,8 +30,8 @@ package enum BackupEvent: Sendable {
     case stored(ObjectName, size: Int)
     /// A restore point is durable. `omissions` describes what is missing from the restore point.
     case restorePoint(Timestamp, partitionCount: Int, omissions: [String])
-    /// An incomplete restore point has been written to the object store. For each partition in `unread`, the backup
-    /// either could not read the partition at all, or has skipped unreadable offsets.
+    /// A restore point has been written to the object store, but lacks some or all records of the partitions in
+    /// `unread`. The backup was unable to read these records.
     case partialPoint(Timestamp, partitionCount: Int, omissions: [String], unread: [TopicPartition])
     /// Warnings for the user. Each warning describes either cluster data that the backup cannot read, or a guarantee
     /// that the object store lacks, such as conditional writes.

@@ -280,11 +280,13 @@ package final class BackupService {
         }
     }
 
-    /// Finds the older backup chains that can be deleted. An older chain is kept if it has the only backup of records
-    /// that the cluster currently cannot serve.
+    /// Finds the older backup chains that can be deleted. A chain is one full backup and its incremental backups. The
+    /// result omits a chain that has the only backup of records that the cluster currently cannot serve.
     ///
-    /// This method first verifies the current chain, up to and including the backup object named `point`. If an object
-    /// is damaged, the method fails, because the older chains may have the only usable restore points.
+    /// If the current chain is damaged, the older chains may have the only usable restore points. So this method first
+    /// verifies the current chain, and fails if it finds damage.
+    ///
+    /// - Parameter point: The last object of the current chain that this method verifies.
     private func findExpiredChains(
         before point: ObjectName, then: @escaping BackupLocation.Completion<[ChainListing]>
     ) {

@@ -138,9 +138,9 @@ final class ChainAuditor {
         }
     }
 
-    /// Looks for missing or modified backup objects in the next page of the object store's key listing. An object is
-    /// suspect if the page should list it but does not, or if its size or modification time has changed since the
-    /// previous listing. The method tries to read and verify the first suspect object.
+    /// Lists the next page of keys in the object store, to find backup objects that are missing or modified. An object
+    /// counts as modified if its size or modification time has changed since the previous listing. If the page reveals
+    /// missing or modified objects, this method tries to read and verify the first of them.
     private func compareListing(before end: Int64, then: @escaping () -> Void) {
         guard end > 0 else { return then() }
         let prefix = String(name(0).description.prefix { $0 != "/" }) + "/"

@@ -15,8 +15,8 @@ extension ChainWriter {
         var nextFetchTime = Instant.zero
         /// The last time at which the backup fetched records from the cluster or wrote an object to the store.
         var progressTime: Instant
-        /// The newest stored restore point. A new backup chain (a full backup and its increments) takes over this
-        /// restore point's history of events, such as data losses (`BackupTimeline`).
+        /// The newest stored restore point. It contains the history of the backup's events, such as data losses
+        /// (`BackupTimeline`). When a new full backup starts, it copies the history from this restore point.
         var newestPoint: WrittenPoint?
         /// The numbers of the backup chains that exist in the backup location.
         var chains: Set<Int64> = []
@@ -82,8 +82,8 @@ extension ChainWriter {
             hasUndeletedEndPointers = deletionFailure != nil
         }
 
-        /// Reports the data and settings that the backup cannot read. The method reports them immediately instead of
-        /// with the first restore point, because the first restore point can take hours.
+        /// Reports the data and settings that the backup cannot read. The report does not wait until the first restore
+        /// point is complete, because that can take hours.
         func report(omissions: [String]) {
             let all = omissions + (storeWarnings ?? [])
             if all != reportedOmissions { onEvent(.omissions(all)) }

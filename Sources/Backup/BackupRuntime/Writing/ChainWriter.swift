@@ -21,8 +21,9 @@ final class ChainWriter {
     /// this long, the writer therefore makes another pass, up to `passesMax` passes in total.
     private static let shortPassDuration = Duration.seconds(1)
     private static let passesMax = 3
-    /// The pause before the high watermarks are read again when open transactions prevent a restore point. The pause
-    /// gives these transactions time to end.
+    /// The pause before the backup reads the high watermarks again. The backup repeats the read if it cannot yet tell
+    /// whether a transaction belongs before or after the new restore point. The pause gives the transaction time to
+    /// end.
     private static let undecidedPause = Duration.milliseconds(10)
 
     private let context: Context

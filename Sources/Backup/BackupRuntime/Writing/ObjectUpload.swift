@@ -9,15 +9,19 @@ extension BackupLocation {
     /// The delay between two series of upload attempts. Without the delay, a series that fails immediately would cause
     /// a busy loop, for example if a read is denied.
     private static let uploadRetryDelay = Duration.seconds(1)
-    /// The maximum number of outdated end pointers (the `backup-end-*` objects) that are deleted after one restore
-    /// point. The limit keeps a backlog of deletions from delaying the restore point.
+    /// The maximum number of outdated `backup-end-*` objects to delete at a time.
+    ///
+    /// For each new restore point, the backup writes a `backup-end-*` object that points to the end of the backup, and
+    /// then deletes the older `backup-end-*` objects. Without this limit, a large number of old objects would delay the
+    /// completion of the restore point.
     private static let endPointerDeletionsMax = 4
 
     /// The key of the object with which a backup checks that the store rejects conditional overwrites.
     private static let writeCheckKey = "write-check"
 
-    /// Checks that the store rejects a conditional write to an existing key, which is what fences a second backup to
-    /// the same location. Returns a message for the user if the store lacks that guarantee.
+    /// Checks that the object store rejects a create-only write if the key already exists. A backup relies on this
+    /// behavior to keep a second backup process from overwriting its objects. Passes nil to `then` if the store rejects
+    /// the write, and otherwise a warning for the user.
     func checkConditionalWrites(isSecondWrite: Bool = false, then: @escaping Completion<String?>) {
         let content = SharedBytes(utf8: "martlet backup\n")
         retrying({
@@ -85,14 +89,14 @@ extension BackupLocation {
 
     // MARK: End pointers
 
-    /// Creates an end pointer, which is a small object that identifies the newest restore point of a backup chain (a
-    /// full backup and its increments). Then deletes the chain's older end pointers (docs/design/backup.md).
+    /// Creates a new end pointer for a backup chain, and then deletes the chain's older end pointers
+    /// (docs/design/backup.md). A chain is a full backup and its increments. An end pointer is a small object that
+    /// identifies the chain's newest restore point.
     ///
-    /// - Parameters:
-    ///   - name: The object that contains the newest restore point.
-    ///   - shouldRetry: Decides whether to try the write again after its automatic retries have failed.
-    ///   - then: Receives a success if the end pointer was created, and a failure otherwise. If the older end pointers
-    ///     could not be deleted, the success carries that error. Leftover end pointers are harmless.
+    /// - Parameter name: The object that contains the newest restore point.
+    /// - Parameter shouldRetry: Decides whether to try the write again after its automatic retries have failed.
+    /// - Parameter then: Receives `.failure` if the new end pointer could not be created. Receives `.success(error)` if
+    ///   only the deletion failed, which is harmless, and `.success(nil)` if both steps succeeded.
     func advanceEndPointer(
         to name: ObjectName, shouldRetry: @escaping (BackupError) -> Bool,
         then: @escaping Completion<BackupError?>
@@ -116,7 +120,8 @@ extension BackupLocation {
 
     private func deleteEndPointers(before name: ObjectName, then: @escaping Completion<Void>) {
         // Do not retry a failed request, because a retry would delay the current restore point. This method runs again
-        // after the next restore point, and then deletes any outdated objects that are left.
+        // after the next restore point. That run deletes the old end pointers (`backup-end-*` objects) that this run
+        // leaves behind.
         var location = self
         location.retryTimeout = .zero
         location.retrying({

@@ -288,10 +288,13 @@ extension SourceCluster {
         }
     }
 
-    /// Finds the topics that the backup is not allowed to describe. The brokers omit such topics from the list of all
-    /// topics, but return an authorization error if a Metadata request names them. This method therefore requests
-    /// metadata for the topic names that occur in ACLs. It also requests the placeholder name `unmentionedTopic`, which
-    /// stands for the topics that no ACL mentions.
+    /// Finds the topics that the backup is not allowed to describe.
+    ///
+    /// The brokers omit such topics from the list of all topics, but return an authorization error if a Metadata
+    /// request names them. This method therefore requests metadata for the topic names that occur in ACLs.
+    ///
+    /// The request also contains a made-up name, `unmentionedTopic`. An authorization error for that name shows that
+    /// the backup is not allowed to describe topics that have no ACL of their own.
     private func findHiddenTopics(into reading: Reading, then: @escaping () -> Void) {
         func finish(_ hidden: [String]) {
             if !hidden.isEmpty {
@@ -326,9 +329,9 @@ extension SourceCluster {
                 }
                 return false
             }.compactMap { patterns[$0] }
-            // `hidden` lists the topics that the backup is not authorized to describe. The list is derived from the
-            // ACLs, which may be missing if a request has failed. Therefore cache the list only if all requests have
-            // succeeded. Otherwise the next read of the settings computes the list again.
+            // Cache `hidden`, the topics that the backup is not authorized to describe, only if all requests have
+            // succeeded. The topic names to test came from the ACLs, so a failed request for the ACLs or for the
+            // metadata can leave `hidden` incomplete.
             if metadata != nil, reading.failure == nil { hiddenTopics = (loop.now, hidden) }
             finish(hidden)
         }

@@ -125,9 +125,9 @@ package final class SourceCluster {
     ///
     /// A successful check proves two facts:
     ///
-    /// - The leaders in `expected` were current until this call, because a new leader would have reported different
-    ///   metadata.
-    /// - `expected` contains every partition that has records and matches the topic filter.
+    /// - The leaders in `expected` were still the leaders when this method was called. If another broker had become a
+    ///   leader, that broker would have reported the change.
+    /// - Among the topics that the backup selects, no non-empty partition is missing from `expected`.
     package func confirm(_ expected: ClusterTopology, then: @escaping Completion<[BrokerID]>) {
         gather(expected.brokers, { topology(from: .node($0), then: $1) }) { [self] all in
             let exempt = expected.brokers.filter(isUnresponsive)
@@ -240,17 +240,17 @@ package final class SourceCluster {
         }
     }
 
-    /// Sends ListTransactions to all brokers, and returns the producers for which no transaction coordinator is writing
-    /// commit or abort markers. The result omits any producer that no coordinator lists.
+    /// Sends ListTransactions to all brokers. Returns the producers that the responses list, except the producers whose
+    /// commit or abort markers are currently being written.
     package func producersWithoutPendingMarkers(
         in topology: ClusterTopology, then: @escaping (Set<ProducerID>) -> Void
     ) {
         let request = ListTransactionsRequest()
         let brokers = topology.brokers.filter { !isUnresponsive($0) }
         gather(brokers, { send(request, to: .node($0), then: $1) }) { results in
-            // If a request has failed, report no producers. The broker that failed could be writing markers for any
-            // producer. If that broker stays unresponsive for `failureTimeout`, later calls no longer query it, and can
-            // report producers again.
+            // If a broker's request has failed, return an empty set, because that broker could be writing markers for
+            // any producer. A broker that stays down does not keep the result empty forever: this method skips a broker
+            // that has been unresponsive for `failureTimeout`.
             guard results.allSatisfy({ $0.value?.errorCode == ErrorCode.none }) else {
                 return then([])
             }
@@ -324,10 +324,11 @@ package final class SourceCluster {
         }
     }
 
-    /// Fetches like `fetch`, but returns each partition's part of the response unchanged.
+    /// Sends Fetch requests to the partitions' leaders, and passes each partition's raw response data to `then`.
     ///
-    /// - Parameter expectedErrors: The partition-level error codes that do not set `PartitionResults.failure`.
-    /// - Parameter session: The fetch session with the leader, if all partitions have the same leader.
+    /// - Parameter expectedErrors: The partition error codes that the caller handles itself. These errors are not
+    ///   reported in `PartitionResults.failure`.
+    /// - Parameter session: The fetch session to use. Pass a session only if all partitions have the same leader.
     package func fetchPartitions(
         _ fetches: [BackupSession.Fetch], in topology: ClusterTopology, bytesMax: Int,
         waitsForRecords: Bool, for wait: Duration = .milliseconds(500),

@@ -12,8 +12,9 @@ internal import Records
 final class PartitionBatchQueue {
     /// The condition that a requested bump of the producer epoch waits for.
     enum EpochBump {
-        /// The epoch bump waits until no batch is in flight. None of the pending batches has been written to the log,
-        /// so all of them can get new sequence numbers.
+        /// The epoch bump waits only until no batch is in flight. This case applies if the broker has certainly not
+        /// written any of the unacknowledged batches, so that resending them with new sequence numbers creates no
+        /// duplicates.
         case afterInFlightBatches
         /// The epoch bump waits until every batch that has a sequence number has completed. Such a batch may already be
         /// in the log, so sending the batch with a new sequence number could duplicate its records.

@@ -150,15 +150,17 @@ extension ProducerStateMachine {
         }
     }
 
-    /// Handles a broker's report that a batch's sequence number leaves a gap. If an earlier batch is still pending, the
-    /// retry of the earlier batch will close the gap. Otherwise the broker has lost or never received the preceding
-    /// batches. If no earlier attempt can have written the rejected batch, the producer retries the batch in a new
-    /// producer epoch, which restarts the sequence numbers on every broker.
+    /// Handles a batch that the broker has rejected because of a gap in the sequence numbers. There are three cases:
     ///
-    /// If an earlier attempt may have written the batch, the batch fails, because a retry could duplicate it. The
-    /// rejection does not prove that the batch is absent from the log: brokers remember only the last five batches of a
-    /// producer, and only the last batch after a restart. The producer still starts a new epoch, because later batches
-    /// could otherwise fail forever on the same gap.
+    /// - An earlier batch is still pending and will close the gap. The producer retries the rejected batch.
+    /// - No earlier batch is pending, and the rejected batch was certainly never written. The producer starts a new
+    ///   epoch, which restarts the sequence numbers, and retries the batch.
+    /// - No earlier batch is pending, but a previous send may have written the rejected batch. The rejection does not
+    ///   rule that out, because brokers remember only a producer's last five batches (only the last batch after a
+    ///   restart). A retry could create a duplicate, so the batch fails. The producer starts a new epoch, so that later
+    ///   batches do not fail on the same gap.
+    ///
+    /// A transactional producer cannot start a new epoch itself, so its batch fails in both of the last two cases.
     private mutating func handleSequenceError(
         _ batch: ProducerBatch, of queue: PartitionBatchQueue, code: ErrorCode, now: Instant,
         effects: inout [ClientEffect]

@@ -1,10 +1,10 @@
 private import Synchronization
 
-/// A recorder of the optional fields whose NULL a plug-in has replaced with the field's default
-/// (docs/design/connect.md).
+/// Detects that a plug-in has replaced NULL in an optional field with the field's default value
+/// (docs/design/connect.md). Kafka's converters and transforms make this replacement by default.
 ///
-/// Kafka's converters and transforms make this replacement by default. The worker installs one recorder on the thread
-/// of each task, and queries the recorder after each plug-in has processed a record.
+/// The worker installs one recorder on the thread of each task. Each time a plug-in has processed a record, the worker
+/// asks the recorder whether a field was affected.
 package final class NullReplacementRecorder: Sendable {
     @TaskLocal private static var current: NullReplacementRecorder?
 

@@ -8,8 +8,8 @@ internal import ConnectDatabase
 /// so it asks the database to return each checked column as a plain number too (the *reference*). The check then
 /// decodes the converted value as a consumer would, and compares the result with the reference.
 package struct ConversionCheck {
-    /// The unit in which the database returns a column's value as a plain number. `ConversionCheck` compares that
-    /// number with the column's value in the change event.
+    /// The unit of a column's expected value. `ConversionCheck` asks the database for the expected value as a plain
+    /// number, such as the days since 1970 for a date. It then compares that number with the value in the change event.
     package enum Quantity: Sendable {
         /// An integer or a decimal number.
         case number
@@ -31,11 +31,11 @@ package struct ConversionCheck {
     /// fields.
     private var columns: [(field: EventField, position: Int, reference: Reference)] = []
 
-    /// Creates the check that the connector converts the column values of `table` correctly.
+    /// Creates a checker that verifies how the connector converts the column values of `table`.
     ///
-    /// - Parameter reference: A function that returns the SQL expression for a field's expected value. The expression
-    ///   yields a number, such as the days since 1970 for a date. The function returns nil if fields of that type are
-    ///   not checked.
+    /// - Parameter reference: Returns an SQL expression with which the database computes a field's expected value as a
+    ///   number. For a date, for example, the number is the days since 1970. Returns nil for a field whose type is not
+    ///   checked.
     package init(_ table: EventTable, reference: (EventField) -> Reference?) {
         self.table = table
         for (position, field) in (table.valueFields + table.keyFields).enumerated()

@@ -72,9 +72,10 @@ package final class EventTable {
         try buildSchemas()
     }
 
-    /// A row with arbitrary values. To compare a table with its topic, the worker must know which fields of a Kafka
-    /// record hold which columns. The worker finds out by passing one row through the connector's transforms. If the
-    /// table is empty, the worker uses this row.
+    /// A row with arbitrary values, which stands in for a real row if the table is empty.
+    ///
+    /// The Connect worker needs one row before it can compare a table with the table's Kafka topic. It passes the row
+    /// through the connector's transforms to learn which field of a Kafka record holds which column.
     package var sampleRow: EventRow {
         EventRow(
             key: keyFields.map { Self.sampleValue(of: $0.schema) },

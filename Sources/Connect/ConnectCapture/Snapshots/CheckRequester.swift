@@ -87,8 +87,9 @@ package final class CheckRequester {
         }
     }
 
-    /// Unblocks the threads that compare tables with their topics, if `isStreamVisible` returns true. These threads
-    /// wait until database queries can see every transaction that the task has streamed.
+    /// Wakes the threads that are waiting to compare a database table with its Kafka topic, if `isStreamVisible`
+    /// returns true. A comparison must wait until database queries can see every transaction that the connector task
+    /// has already read from the database's change stream.
     package func confirmVisibility(if isStreamVisible: () throws -> Bool) rethrows {
         let (requested, confirmed) = checks.withState { $0.visibility }
         guard requested > confirmed, try isStreamVisible() else { return }

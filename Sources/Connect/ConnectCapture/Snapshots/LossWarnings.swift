@@ -10,11 +10,11 @@ package struct LossWarnings: Equatable {
     private static let clearSignal = "clear-warnings"
     private static let offsetKey = "warnings"
 
-    /// The kinds of warnings that report a missing or wrong change event. Each such warning triggers a comparison of
-    /// the affected tables with their topics.
+    /// The kinds of warnings that report a missing or wrong change event. Each such warning triggers a check that
+    /// compares the rows of the affected tables with the records in Kafka.
     ///
-    /// The warning remains even if the comparison finds no difference. Matching rows show only that the latest values
-    /// are correct. An earlier change of a row can still be missing, and a consumer may need that change.
+    /// A successful check does not clear the warning, because the check verifies only the latest value of each row. An
+    /// earlier change of a row can still be missing, and a consumer may need that change.
     package static let lostChangeKinds = [
         "changesLost", "changesMayBeMissing", "changesSkipped", "commitsUnconfirmed",
         "definitionRecovered", "eventSkipped", "incompleteKey", "keyNotInReplicaIdentity",

@@ -94,9 +94,9 @@ package final class SnapshotCoordinator<Source: SnapshotSource> {
     private let checks: CheckRequester
     private let context: any TaskContext
     private var state = State.idle
-    /// The current snapshot request, and the estimated total number of rows in its tables. The value is set once the
-    /// source has determined which tables the request covers. The later chunks of an incremental snapshot then skip
-    /// that step.
+    /// The snapshot request whose tables the source has already listed, and the estimated total number of rows in these
+    /// tables. The coordinator stores this value so that it does not list the tables again for each chunk of an
+    /// incremental snapshot.
     private var listing: (request: SnapshotRequest, estimatedRows: Int64)?
     private var nextAttempt = Duration.zero
 

@@ -402,8 +402,8 @@ final class BinlogDecoder {
         for cells in signals { execute(signal: cells, position: &position) }
     }
 
-    /// Records that change events may be missing for the child tables of the table that `event` changes. The binlog has
-    /// no events for the rows that a cascading foreign key updates or deletes.
+    /// Reports a possible loss of events in each child table to which a foreign key could cascade the change in
+    /// `event`. MySQL does not write cascaded updates and deletes to the binlog, so the connector cannot capture them.
     private func recordCascades(from event: BinlogEvent, operation: EventWriter.Operation)
         throws
     {

@@ -153,10 +153,10 @@ final class BinlogSession {
         let existing = try catalog.tables { _ in true }.map(\.name)
         let captured = try existing.filter(settings.captures)
         decoder.cascades = try check.cascadingKeys(captured: captured)
-        // Detect changes of each table's cascading foreign keys by updating a fingerprint of these keys. The binlog has
-        // no events for the rows that a cascade changes, so the task may have missed row changes since a foreign key
-        // was added. A changed fingerprint therefore triggers a comparison of the table's rows with the records in its
-        // Kafka topic.
+        // Pass a hash of each table's cascading foreign keys to `checks`. When the hash changes, `checks` requests a
+        // comparison of the table with its Kafka topic. The comparison is needed because the binlog has no events for
+        // the rows that a cascade changes. A newly added foreign key may thus have changed rows without the task
+        // noticing.
         //
         // Leave `definition` empty. The task already learns of changes to a table's definition from the DDL statements
         // in the binlog.
@@ -190,12 +190,14 @@ final class BinlogSession {
                     + "could not see a captured table before, the table's earlier rows have no "
                     + "events. Run martlet connect verify.")
         }
-        // `revealed` lists the captured tables that are missing from the schema history. Normally, the history began
-        // with every table that the database user could see (`hasCompleteHistory`). A missing table was therefore
-        // hidden from the user until now, and needs a snapshot.
+        // Decide whether to take a snapshot of the tables in `revealed`, which are captured but are missing from the
+        // schema history.
         //
-        // If the history did not begin that way, a missing table may have been visible all along, so take no snapshot.
-        // If the table's topic lacks rows, the background comparison of tables and topics detects that.
+        // If `hasCompleteHistory` is true, the history includes every table that the first snapshot could see. The
+        // missing tables must have been hidden from the database user until now, so they need a snapshot.
+        //
+        // Otherwise, the missing tables may have been visible all along, so take no snapshot. If their topics do lack
+        // rows, the background comparison of tables and topics will detect the missing rows.
         guard position.scope.hasCompleteHistory else { return }
         if !position.snapshots.contains(SnapshotRequest(.initial)) {
             position.snapshots.append(CaptureScope.snapshot(of: revealed))

@@ -3,9 +3,11 @@ internal import ConnectCapture
 internal import ConnectDatabase
 internal import SQLClient
 
-/// The reader of snapshots for MySQL and MariaDB (docs/design/capture.md). It reads rows either in a transaction with a
-/// known binlog position, or in the chunks of an incremental snapshot. If the binlog delivers a change of a row in a
-/// pending chunk, the binlog decoder removes that row from the chunk.
+/// Reads snapshots of MySQL and MariaDB tables (docs/design/capture.md). There are two kinds of snapshot:
+///
+/// - A regular snapshot reads the rows in a transaction with a known binlog position.
+/// - An incremental snapshot reads the rows in chunks, and holds each chunk until the change stream has caught up. If
+///   the binlog delivers a change to one of the held rows, the binlog decoder drops that row from the chunk.
 final class BinlogSnapshots: SnapshotSource {
     private let tables: SnapshotTables
     private let decoder: BinlogDecoder

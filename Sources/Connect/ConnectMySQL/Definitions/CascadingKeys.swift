@@ -81,8 +81,9 @@ struct CascadingKeys {
         (operation == .delete ? afterDelete[parent] : afterUpdate[parent]) ?? []
     }
 
-    /// Returns a text that lists the deletes and updates of parent tables that can cascade to `table`. A change of this
-    /// text shows that the cascading foreign keys have changed.
+    /// Returns a fingerprint of the cascading foreign keys that affect `table`. The fingerprint lists each table whose
+    /// deletes or updates can cascade to `table`. A caller can compare two fingerprints to detect that the foreign keys
+    /// have changed.
     func fingerprint(of table: TableName) -> String {
         (causes[table] ?? []).sorted().joined(separator: ",")
     }

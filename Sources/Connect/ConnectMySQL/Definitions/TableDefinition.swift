@@ -68,12 +68,12 @@ struct ColumnDefinition: Equatable {
     var typeName: String { isUnsigned ? type + " UNSIGNED" : type }
     var hasCharacterSet: Bool { [.char, .varchar, .text, .enumeration, .set].contains(kind) }
 
-    /// The maximum length of the column's values, which determines whether a snapshot can sort by the column. The
-    /// length is in characters for a text column, and in bytes for a binary column. The result is 0 for the other types
-    /// that a snapshot can sort by, such as integers and dates.
+    /// The maximum length of the column's values, or nil if a table snapshot must not sort by this column.
     ///
-    /// The result is nil if the length is unbounded, or if a comparison with a literal may order the values differently
-    /// than ORDER BY does.
+    /// - For CHAR and VARCHAR, the length is in characters. For BINARY and VARBINARY, it is in bytes.
+    /// - The result is 0 for types whose values are always short enough to sort, such as integers and dates.
+    /// - The result is nil for types of unbounded length. It is also nil for types for which `WHERE column > value` can
+    ///   disagree with the order of `ORDER BY column`.
     fileprivate var sortedLength: Int? {
         switch kind {
         case .integer, .boolean, .decimal, .bit, .year, .date, .time, .datetime, .timestamp,

@@ -113,12 +113,14 @@ final class MySQLCatalog {
         return other
     }
 
-    /// Sets the session variables that the connector relies on:
+    /// Sets the MySQL session variables that the connector relies on:
     ///
-    /// - Fixed values replace the server defaults that affect the text or the order of query results.
-    /// - Long timeouts keep the server from ending a long snapshot or a paused stream.
+    /// - Variables that affect the text or the order of query results get fixed values, whatever the server's defaults
+    ///   are.
+    /// - Timeouts are raised, so that the server does not end a long snapshot or a paused binlog stream.
     /// - Invalid dates are allowed, because a snapshot may have to resume at a row whose key contains an invalid date.
-    /// - The sort buffer is sized for the longest sort keys, because the server requires room for at least 15 keys.
+    /// - The sort buffer is enlarged, because the server refuses to sort unless the buffer can hold 15 sort keys of the
+    ///   maximum length.
     private func prepareSession(_ connection: MariaDBConnection) throws {
         let lockSeconds = max(settings[MySQLKeys.lockTimeout].components.seconds, 1)
         let sortKeyBytes = Int64(TableDefinition.sortKeyBytesMax)

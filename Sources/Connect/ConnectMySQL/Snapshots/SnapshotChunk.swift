@@ -1,11 +1,11 @@
 internal import ConnectAPI
 internal import ConnectCapture
 
-/// The rows of one chunk of an incremental snapshot. The chunk holds the rows until the stream has reached the binlog
-/// position at which the rows were read.
+/// The rows that one query of an incremental snapshot has read from a table.
 ///
-/// If the stream delivers a change of a row in the meantime, the chunk omits that row. The remaining rows have not
-/// changed since before the query, so a snapshot event never has an older value than a preceding event of the same row
+/// The connector streams the binlog at the same time. The chunk holds back its rows until the connector has reached the
+/// binlog position at which the query ran. If the connector reads a change to one of these rows in the meantime, the
+/// chunk drops that row. Otherwise the row's snapshot event could follow the change event with an older value
 /// (docs/design/capture.md).
 final class SnapshotChunk: SnapshotPart {
     /// The limits of a chunk, which apply regardless of `incremental.snapshot.chunk.size`, because a chunk is held in

@@ -64,8 +64,8 @@ final class SnapshotReader: SnapshotPart {
         return progress.cursor == nil ? nil : progress
     }
 
-    /// Reads the next row of the snapshot, and writes its change event. Each call handles only one row. Returns nil if
-    /// no rows remain.
+    /// Reads the next row of the snapshot, and writes its change event. `SnapshotPart` allows several rows per call,
+    /// but this implementation always handles one. Returns nil if no rows remain.
     func writeNextRows(waiting limit: Duration) throws -> CaptureStep? {
         if !hasStarted { (scan, hasStarted) = (try startNextTable(), true) }
         guard let current = scan else { return nil }

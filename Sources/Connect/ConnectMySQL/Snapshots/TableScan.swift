@@ -133,8 +133,10 @@ final class TableScan {
         try table.cells(of: current.bytes, ranges: current.ranges, hasBinaryJSON: hasBinaryJSON)
     }
 
-    /// Converts the current row for a comparison of the table with its topic. Also checks the converted values against
-    /// the numbers that the database has computed (see `ConversionCheck`).
+    /// Converts the current row for a comparison of the table with its topic.
+    ///
+    /// The query also returns some columns, such as dates and decimals, a second time as plain numbers. This method
+    /// compares the converted values with these numbers to detect conversion bugs (see `ConversionCheck`).
     func checkedRow() throws -> EventRow {
         let row = try table.row(of: cells())
         let references = current.ranges.dropFirst(table.converters.count)

@@ -7,8 +7,8 @@ extension ColumnDefinition {
     /// zone must be UTC.
     var reference: ConversionCheck.Reference? {
         let column = SQLProduct.mariaDB.quoted(name)
-        // The date functions return NULL for a date that does not exist. Replace that NULL with the text 'invalid',
-        // which matches no converted value, so that the check reports the date.
+        // The SQL date functions return NULL for a date that does not exist. Return the text 'invalid' in that case.
+        // This text never equals the value in a change event, so `ConversionCheck` reports the date as a mismatch.
         func orInvalid(_ sql: String) -> String {
             "IF(CHAR_LENGTH(\(column)) > 0, IFNULL(\(sql), 'invalid'), NULL)"
         }

@@ -57,8 +57,9 @@ final class ChangeDecoder {
         case "C": try decodeCommit(&message, position: &position)
         case "R":
             let relation = try message.readRelation()
-            // Detect changes that were made while a captured table had another name. After each rename, PostgreSQL
-            // sends a Relation message with the new name before the table's next change.
+            // Report lost events if a captured table was renamed and its rows were then changed under the new name.
+            // PostgreSQL reveals this case: before the first row change after a rename, it sends a Relation message
+            // with the same table ID and the new name.
             if let name = capturedNames[relation.id], name != relation.name,
                 name.description != settings.signalTable
             {

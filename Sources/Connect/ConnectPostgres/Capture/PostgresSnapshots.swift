@@ -3,10 +3,14 @@ internal import ConnectCapture
 internal import ConnectDatabase
 internal import SQLClient
 
-/// The reader of snapshots for PostgreSQL (docs/design/capture.md). The reader reads each group of rows
-/// (`SnapshotPart`) in one database transaction. The task writes the rows to Kafka at the matching point of the change
-/// stream: after the events of all transactions that the reader could see, and before the events of all other
-/// transactions.
+/// Reads the existing rows of PostgreSQL tables for a snapshot (docs/design/capture.md).
+///
+/// Each group of rows (`SnapshotPart`) is read in one database transaction. The connector's task merges these rows with
+/// the change events in Kafka, in this order:
+///
+/// 1. The events of the transactions that were visible when the rows were read.
+/// 2. The rows.
+/// 3. The events of all other transactions.
 final class PostgresSnapshots: SnapshotSource {
     /// The number of recently streamed transactions that the task remembers, in order to check that each new snapshot
     /// can see them. PostgreSQL can stream a transaction before queries can see it, but only while the commit is still
@@ -24,9 +28,9 @@ final class PostgresSnapshots: SnapshotSource {
     private var tables: [PostgresCatalog.Table] = []
     private var recentTransactions: [UInt32] = []
     private weak var reader: SnapshotReader?
-    /// True once the replication stream has reached a transaction that is not visible in the database snapshot of
-    /// `reader`. The snapshot's rows must precede that transaction's events in Kafka, so the task must write the rows
-    /// before it continues with the stream.
+    /// True if the task must pause the replication stream until it has written the table rows of `reader` to Kafka.
+    /// This happens when the stream reaches a transaction whose changes are not included in these rows. The rows are
+    /// older than that transaction's events, so they must be written first.
     private var isOvertaken = false
 
     init(

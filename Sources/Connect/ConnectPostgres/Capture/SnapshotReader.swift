@@ -31,8 +31,8 @@ final class SnapshotReader: SnapshotPart {
 
     /// How many rows the reader reads from a table. The reader sorts the rows by key only if the limit is `.chunk`.
     enum Limit {
-        /// The reader reads at most the configured chunk size if the snapshot is incremental and the table has a key.
-        /// Otherwise the reader reads all rows.
+        /// The default limit. In an incremental snapshot of a table that has a key, the limit is the configured chunk
+        /// size. In all other cases, the whole table is read.
         case chunk
         case rows(Int)
         /// The reader reads all rows, so that the table can be compared with its topic. The reader also checks that the

@@ -3,25 +3,25 @@ internal import ConnectDatabase
 internal import ConnectVerification
 internal import SQLClient
 
-/// A query that computes a fingerprint of each table, in order to detect DDL statements. PostgreSQL's replication
-/// stream does not report these statements (docs/design/capture.md).
+/// A query that computes a fingerprint of each table. The connector detects DDL statements by watching the
+/// fingerprints, because PostgreSQL's replication stream does not report DDL (docs/design/capture.md).
 ///
 /// A fingerprint has three parts:
 ///
-/// - `definition` changes when the table or one of its partitions is altered. It contains the row versions (`xmin`) of
-///   system catalog rows, so it reveals even a change that was later reverted. It omits the version of the table's
-///   `pg_class` row, which harmless statements such as `GRANT` also change. The version of the `pg_type` row reveals a
-///   rename.
-/// - `logging` changes when the stream may have omitted row changes. It contains the table's OID, and the versions of
-///   the catalog rows that add the table to the publication. It does not reveal a temporary rename, which
-///   `ChangeDecoder` handles.
-/// - `storage` changes when the table was temporarily unlogged. It is the OID of the table's TOAST table. `SET
-///   UNLOGGED` and `SET LOGGED` change this OID, but `TRUNCATE`, `VACUUM FULL` and `CLUSTER` do not. A table that the
-///   publication lists by name cannot become unlogged, so its fingerprint lacks this part.
+/// - The `definition` part detects that the table or one of its partitions was altered, even if the change was later
+///   reverted. It contains the versions (`xmin`) of the table's rows in the system catalogs. To detect a rename, it
+///   uses the `pg_type` row. It does not use the version of the `pg_class` row, because harmless statements such as
+///   `GRANT` change that version too.
+/// - The `logging` part detects that the stream may have omitted row changes. It contains the table's OID, and the
+///   versions of the catalog rows that add the table to the publication. If a table is renamed and then renamed back,
+///   this part stays the same. `ChangeDecoder` handles that case.
+/// - The `storage` part detects that the table was unlogged for a while. It is the OID of the table's TOAST table. `SET
+///   UNLOGGED` and `SET LOGGED` change this OID, but `TRUNCATE`, `VACUUM FULL` and `CLUSTER` do not. This part is
+///   absent if the publication lists the table by name, because such a table cannot become unlogged.
 ///
-/// A table can be added to the publication while a transaction is writing to the table. The stream then omits the
-/// writes that the transaction has already made. To handle this case, `definition` also changes when such a transaction
-/// ends. The change makes the connector compare the table with its Kafka topic again.
+/// If a table is added to the publication during a transaction, the stream omits that transaction's earlier writes to
+/// the table. The `definition` part also changes when such a transaction ends, so that the connector compares the table
+/// with its Kafka topic again.
 struct TableFingerprints {
     private struct Versions {
         /// The row versions (`xmin`) of the system catalog rows that define the table.
@@ -31,12 +31,13 @@ struct TableFingerprints {
         /// The number of the table's rows that have been inserted, updated or deleted, according to PostgreSQL's
         /// statistics.
         let writes: String
-        /// The OID of the table's TOAST table. The value is nil if the table has no TOAST table or cannot become
-        /// unlogged.
+        /// The OID of the table's TOAST table, which the connector uses to detect missed changes.
         ///
-        /// The connector uses the OID to detect missed changes. A table produces no change events while it is unlogged.
-        /// `ALTER TABLE ... SET UNLOGGED` creates a new TOAST table, so a changed OID shows that the table may have
-        /// been unlogged for a while.
+        /// A table produces no change events while it is unlogged. `ALTER TABLE ... SET UNLOGGED` creates a new TOAST
+        /// table, so a changed OID shows that the table may have been unlogged for a while.
+        ///
+        /// The value is nil if the table has no TOAST table. It is also nil if the publication lists the table by name,
+        /// because PostgreSQL does not let such a table become unlogged.
         let toastTable: String?
     }
 
@@ -84,8 +85,9 @@ struct TableFingerprints {
     /// rows in the system catalogs. The result is keyed by table OID.
     private func readVersions() throws -> [UInt32: Versions] {
         let hasFilters = catalog.connection.serverVersion >= 150_000
-        // Include the row version of `pg_depend`, so that the fingerprint changes when a table moves out of a published
-        // schema, even if the table later moves back.
+        // A row of the `pg_depend` catalog links a table to its schema. Include the version (`xmin`) of that row in the
+        // fingerprint. The version changes when the table moves out of a published schema, and does not return to its
+        // old value when the table moves back.
         let schemas = """
             (SELECT string_agg(concat(n.xmin, ':', d.xmin), ',' ORDER BY n.oid, objid)
                 FROM pg_publication_namespace n JOIN pg_depend d ON refobjid = pnnspid

@@ -65,9 +65,9 @@ final class CapturedTable {
         warnOfIncompleteKey(key, definition: definition)
     }
 
-    /// Creates a check that dates, times and exact numbers keep their values when this table's rows are converted to
-    /// change events. The check provides SQL expressions that make the database return each such column as a plain
-    /// number. The check then compares each converted value with that number.
+    /// Creates a check that the conversion of this table's rows to change events preserves dates, times and decimals.
+    /// The check asks the database for each such value as a number, for example for a date as days since 1970. It then
+    /// compares that number with the value in the change event.
     func makeConversionCheck() -> ConversionCheck {
         ConversionCheck(events) {
             columns[$0.index]?.decoder.reference(ofColumn: SQLProduct.postgres.quoted($0.name))

@@ -1,10 +1,11 @@
 package import ConnectAPI
 package import TextFormats
 
-/// Stores the verification state of the tables in a Kafka Connect source offset, and restores that state.
+/// Saves and restores the record of which database tables are known to match their topics. The task saves this record
+/// as part of its Kafka Connect source offset.
 ///
-/// It is safe to leave a table out of the stored state. After a restart, the task verifies that table again by
-/// comparing the table with its topic.
+/// It is safe to omit a table from the saved record. After a restart, the task then compares that table with its topic
+/// again.
 extension TableCheckTracker {
     /// The key under which the source offset stores the serialized `TableCheckTracker`.
     package static let offsetKey = "verified_tables"
@@ -66,9 +67,9 @@ extension TableCheckTracker {
     /// - `.<topic name>.<topic ID>`: the digests of the topic's name and ID.
     /// - The literal text `.e`, if records of the topic have expired.
     package func stored(settingsDigest: String) -> String {
-        // The stored text has a size limit, and the tables that do not fit are dropped from the end of the list. Put
-        // the tables that have a warning first, so that their warnings survive a restart. A restarted task could not
-        // detect these problems again by itself.
+        // Put the tables that have a warning first, because the JSON text has a size limit and the last tables may not
+        // fit. A warning means that the table differed from its topic, or that its rows may have changed without change
+        // events. Warnings must be stored, because a restarted task would not detect them again by itself.
         let ordered = entries.map { ($1.incident == nil && $1.differingRows == nil ? 1 : 0, $0) }
             .sorted { $0 < $1 }
         var (members, bytes) = ([JSONValue.Member](), 0)
@@ -104,8 +105,9 @@ extension TableCheckTracker {
                 .failed, "The offset's member \(offsetKey) is \(error).",
                 remedy: "Remove the member from the offset.")
         }
-        // The stored state includes a hash of the connector's settings. Replace that hash with an empty string. The
-        // task will conclude that its settings have changed, and will compare each verified table with its topic again.
+        // Make the task compare each verified table with its topic again. The task does so whenever its settings have
+        // changed, which it detects from a hash of the settings in the stored state. Simulate such a change by
+        // replacing that hash with an empty string.
         let tracker = TableCheckTracker(stored: json, settingsDigest: "")
         var result = offset
         result[offsetKey] = .string(tracker.stored(settingsDigest: ""))

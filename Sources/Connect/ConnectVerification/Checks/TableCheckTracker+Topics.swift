@@ -1,8 +1,9 @@
 /// The methods that detect that a captured table's topic has lost records. A topic loses records when it is deleted or
 /// recreated, and through retention or a DeleteRecords request. The database's log shows none of these events.
 extension TableCheckTracker {
-    /// The state that reveals whether a topic has lost records. The ID changes when the topic is recreated.
-    /// `hasExpiredRecords` becomes true when retention or a DeleteRecords request removes records.
+    /// The two properties of a topic that show whether it has lost records. `id` is the topic ID, which changes when
+    /// the topic is recreated. `hasExpiredRecords` becomes true when retention or a DeleteRecords request removes
+    /// records.
     package struct TopicState: Sendable {
         let id: String
         let hasExpiredRecords: Bool
@@ -35,9 +36,10 @@ extension TableCheckTracker {
         return names.filter { known.contains(Self.digest(ofTopic: $0, state: nil).name) }
     }
 
-    /// Sets the table's topic to `name`, if no topic is known for the table yet. The name is only an assumption,
-    /// because the connector's transforms may route the records elsewhere. The assumption lets the task detect a
-    /// deleted topic before the table's first verification.
+    /// Assumes that the table's records go to the topic `name`. Does nothing if the table's topic is already known.
+    ///
+    /// With this assumption, the connector can notice a deletion of the topic even before it has first compared the
+    /// table with the topic. The assumption can be wrong, because transforms can route records to another topic.
     ///
     /// - Parameter name: The topic name before the connector's transforms are applied.
     package mutating func assumeTopic(_ name: String, of table: String) {

@@ -23,16 +23,16 @@ package struct TableCheckTracker: Sendable {
     package struct ComparisonToken: Equatable, Sendable {
         fileprivate let sequence: Int
 
-        /// The token to pass to `record` for a provisional result of comparing a table with its topic. The result
-        /// appears in the table's status, but the requested comparison does not count as done.
+        /// A special token that marks the result of comparing a table with its topic as provisional. If `record`
+        /// receives this token, the table's status shows the result, but the request for the comparison remains open.
         package static let intermediate = ComparisonToken(sequence: -1)
     }
 
     /// A fingerprint of a captured table's definition, and of the way in which the database logs the table's changes.
     /// If the fingerprint changes, the connector must compare the table with its topic again.
     package struct Fingerprint: Sendable {
-        /// A string that changes whenever a DDL statement may have modified the table's rows. After such a change, the
-        /// connector compares the table with its topic, which is enough to find every modified row.
+        /// A string that changes whenever a DDL statement may have modified the table's rows. When the string changes,
+        /// the connector finds the modified rows by comparing the table with its topic.
         let definition: String
         /// A string that describes how the database writes the table's changes to its transaction log. If this string
         /// changes, the connector may have missed some inserts, updates or deletes of the table.
@@ -50,8 +50,9 @@ package struct TableCheckTracker: Sendable {
     struct Request: Sendable {
         var sequence: Int
         var notBefore: Int64 = 0
-        /// True if the cause of the latest request for this comparison is an event that recurs in normal operation,
-        /// such as a cascading delete. A backoff delays such comparisons.
+        /// True if a routine database event, such as a cascading delete, has triggered this request to compare the
+        /// table with its topic. Such events can be frequent, so a backoff delays the comparison. If several events
+        /// have triggered the request, the latest event determines the value.
         var isRecurring = false
     }
 
@@ -85,8 +86,9 @@ package struct TableCheckTracker: Sendable {
         var request: Request?
         /// The number of consecutive failed comparisons.
         var failures = 0
-        /// The earliest time at which a routine database event, such as a cascading delete, may trigger another
-        /// comparison of the table with its topic.
+        /// The end of the backoff period that follows each comparison of the table with its topic. Some events that
+        /// request a new comparison can be very frequent, for example cascading deletes. A comparison that such an
+        /// event requests waits until this time.
         var backoffEnd: Int64 = 0
     }
 
@@ -96,9 +98,9 @@ package struct TableCheckTracker: Sendable {
     private static let storageDigestLength = 4
     private static let retryDelayMin: Int64 = 1_000
     private static let retryDelayMax: Int64 = 600_000
-    /// The backoff between two comparisons of a table with its topic, as a multiple of the time that the previous
-    /// comparison spent reading. The backoff applies if a recurring event, such as a cascading delete, triggers the
-    /// comparisons.
+    /// Determines the pause between two comparisons of a table with its topic. The pause is the reading time of the
+    /// previous comparison multiplied by this factor. It applies when a recurring event, such as a cascading delete,
+    /// keeps requesting new comparisons.
     private static let backoffFactor: Int64 = 10
 
     var entries: [String: Entry] = [:]
@@ -106,11 +108,11 @@ package struct TableCheckTracker: Sendable {
     /// at the end. If the connector later captures such a table again, the table's topic lacks the changes that were
     /// made in the meantime.
     var absentTables: [String] = []
-    /// The description of an incident in which change events may have been lost, if it is unknown which tables were
-    /// affected.
+    /// The description of an incident that may have lost change events of any table, such as a table that is not in
+    /// `entries` yet.
     ///
-    /// The tracker records such an incident for every table in `entries`. If `entries` does not list all tables yet,
-    /// this property keeps the incident until `update` adds the remaining tables. Otherwise the value is nil.
+    /// The property is set only if the incident occurs while `entries` is incomplete. When `update` adds the missing
+    /// tables, it records the incident for these tables too, and resets the property to nil.
     var unlistedLoss: String?
     /// The ID that the connector puts into the headers of its events, or nil if the task has never connected to the
     /// database.
@@ -242,9 +244,9 @@ package struct TableCheckTracker: Sendable {
         }
     }
 
-    /// Clears the recorded incidents of all tables. An incident is an occurrence, such as DDL, that may have changed
-    /// rows without producing change events. The task calls this method when the user has accepted that some tables
-    /// cannot be verified.
+    /// Forgets, for all tables, the recorded incidents that may have changed rows without producing change events. A
+    /// DDL statement is an example of such an incident. The connector task calls this method when the user clears the
+    /// warnings about missing changes.
     package mutating func acceptIncidents() {
         for name in tables { entries[name]?.incident = nil }
         unlistedLoss = nil
@@ -272,8 +274,8 @@ package struct TableCheckTracker: Sendable {
 
     /// Records the outcome of comparing a table with its topic.
     ///
-    /// - Parameter readingTime: The time in milliseconds that the comparison's reads take at the configured rate. The
-    ///   backoff before the next comparison grows with this time.
+    /// - Parameter readingTime: The cost of the comparison in milliseconds: the number of rows and records that it has
+    ///   read, divided by the configured read rate. A higher cost causes a longer pause before the next comparison.
     package mutating func record(
         _ outcome: Outcome, of table: String, token: ComparisonToken, now: Int64,
         readingTime: Int64 = 0
@@ -292,9 +294,9 @@ package struct TableCheckTracker: Sendable {
             // - The current status reports differing rows. The failure must not hide that result.
             if entry.request != nil, entry.differingRows == nil { entry.outcome = outcome }
         } else {
-            // An earlier comparison found differences, and this comparison is inconclusive. It may have missed these
-            // differences, for example because retention has deleted records. Set `incident`, so that the table's
-            // status keeps showing a warning.
+            // If the previous comparison found differing rows and the new comparison is inconclusive, the rows may
+            // still differ. Set `incident`, so that the table's status keeps showing a warning. A comparison can be
+            // inconclusive, for example, because retention has deleted records.
             if entry.differingRows != nil, case .unverifiable = outcome, entry.incident == nil {
                 entry.incident = Incident(event: "An earlier check has found differences")
             }

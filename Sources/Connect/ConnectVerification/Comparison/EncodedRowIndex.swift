@@ -10,8 +10,9 @@ package struct EncodedRowIndex {
     package enum Verdict {
         case matches
         case needsComparison
-        /// The table scan has already returned another row with the same key, and that earlier row matched the topic's
-        /// record. The caller must pass both rows to `TableComparison`, which reports the duplicate key.
+        /// The table has two rows with the same key. The first row was equal to the key's latest record in the topic,
+        /// and the current row is the second. The caller must pass both rows to `TableComparison`, which reports the
+        /// duplicate key.
         case duplicatesMatchedRow
     }
 
@@ -38,8 +39,9 @@ package struct EncodedRowIndex {
     /// to the same key, which makes the index unusable.
     private var decodedKeys: Set<Int> = []
     private var hasOmittedKeys = false
-    /// False if the topic has a record whose key bytes do not identify exactly one table row. An example is a truncate
-    /// event, which affects all rows. While the value is false, the index reports no row as matching the topic.
+    /// True if the index can be used to match table rows with the topic's records. The value becomes false if a
+    /// record's key bytes do not identify exactly one row. For example, a truncate event has no key and affects all
+    /// rows. From then on, every row needs the full comparison of decoded values.
     package private(set) var isUsable = true
 
     /// Creates an empty index.

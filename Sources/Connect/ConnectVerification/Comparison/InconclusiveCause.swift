@@ -50,12 +50,12 @@ package enum InconclusiveCause: Equatable, Sendable {
         }
     }
 
-    /// Returns true if this cause of an inconclusive comparison can explain `finding`, a mismatch between a table and
-    /// its topic. If it can, the mismatch does not prove that the connector has lost a change.
+    /// Returns true if this problem could have caused `finding`, which is a mismatch between a table and its topic. In
+    /// that case, the mismatch does not prove that the connector has lost a change.
     ///
-    /// - Parameter isKeyless: True if the table has no key. The comparison of such a table counts the copies of each
-    ///   distinct row. A skipped row or an expired record makes a count wrong, and a wrong count can appear as any kind
-    ///   of mismatch.
+    /// - Parameter isKeyless: True if the table has no key. For such a table, the comparison counts how often each
+    ///   distinct row occurs in the table and in the topic. A count is wrong if a row could not be converted into a
+    ///   record, or if a record has expired from the topic. A wrong count can cause any kind of mismatch.
     func explains(_ finding: TableComparisonResult.Finding, isKeyless: Bool) -> Bool {
         let lacksRecords = finding == .onlyInTable || finding == .undecided
         return switch self {

@@ -14,9 +14,11 @@ struct KeylessRowHistory {
     /// to the topic before the table scan. The events are applied in offset order. An insert adds 1. A delete subtracts
     /// 1, but never makes the number negative.
     private var copiesInOffsetOrder: Int64 = 0
-    /// The number of insert events minus the number of delete events that the topic had for this row before the table
-    /// scan began. If the events are in several partitions, their order is unknown, so they cannot be replayed. This
-    /// sum then serves as the number of copies of the row in the topic.
+    /// The number of this row's insert events minus the number of its delete events, counting only the events from
+    /// before the table scan.
+    ///
+    /// This value replaces `copiesInOffsetOrder` if the events are in several partitions, because the order of the
+    /// events is then unknown.
     private var sum: Int64 = 0
     private var firstPartition: Int?
     private var isInSeveralPartitions = false
@@ -30,8 +32,8 @@ struct KeylessRowHistory {
     /// rows.
     var copiesInTopic: Int64 { isInSeveralPartitions ? max(sum, 0) : copiesInOffsetOrder }
 
-    /// Updates the count of identical rows for one record of the topic. `change` is 1 if the record inserts the row,
-    /// and -1 if the record deletes the row.
+    /// Applies one insert or delete event from the topic to the number of copies of this row. (A table without a key
+    /// can contain several identical rows.) `change` is 1 for an insert and -1 for a delete.
     mutating func apply(
         _ change: Int64, from record: TopicRecordOrigin, truncations: TruncateEvents
     ) {
@@ -46,13 +48,13 @@ struct KeylessRowHistory {
     func verdict(truncations: TruncateEvents) -> KeyHistory.Verdict {
         if truncations.isInWindow, copiesInTable == 0 { return .equal }
         if let changeInWindow {
-            // The row changed during the table scan, and it is unknown whether the scan saw the change. A table without
-            // a key can contain the same row several times, and the number of these duplicates cannot be verified in
-            // this case. Return `equal` only if there are no duplicates, which means that each of these row counts is 0
-            // or 1:
-            // - The count in the table.
-            // - The count according to the topic, before the scan.
-            // - The count according to the topic, after the scan.
+            // The row changed during the table scan, and it is unknown whether the scan saw the change. So the exact
+            // number of identical rows, which a table without a key can contain, cannot be verified.
+            //
+            // Return `undecided` if the row may have duplicates. Return `equal` if each of these counts is 0 or 1:
+            // - The number of copies of the row in the table.
+            // - The number of copies according to the topic, before the scan.
+            // - The number of copies according to the topic, after the scan.
             let counts = [copiesInTable, copiesInTopic, copiesInTopic + changeInWindow]
             return counts.allSatisfy { $0 == 0 || $0 == 1 } ? .equal : .undecided
         }

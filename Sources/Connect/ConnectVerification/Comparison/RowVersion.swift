@@ -17,8 +17,8 @@ struct RowVersion: Equatable {
     let origin: Origin
     /// The hash of each column's value, indexed by column number. The array is nil if the record deletes the row.
     let columns: [ValueDigest]?
-    /// The row, encoded as a Kafka record. When the connector repairs a topic that differs from its table, it may have
-    /// to write this record to the topic. The array is empty if the connector only compares the table with the topic.
+    /// The row, encoded as a Kafka record. The connector needs the encoded row to repair a topic that differs from the
+    /// database table. The array is empty if the connector only reports differences and does not repair them.
     let payload: [UInt8]
 }
 

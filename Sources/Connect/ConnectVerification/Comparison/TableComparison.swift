@@ -13,9 +13,11 @@ package final class TableComparison {
         ///
         /// In a table without a primary key, the whole row serves as the key. Only there can `count` exceed 1.
         package let inTable: (count: Int64, payload: [UInt8])
-        /// What the topic contains for this key. `count` is the number of rows with this key that the table should
-        /// have, according to the topic's records. If the table lacks any of these rows, `payload` is the latest record
-        /// that inserted or updated a row with this key, in encoded form.
+        /// What the topic contains for this key.
+        ///
+        /// - `count` is the number of rows with this key that the table should have, according to the topic.
+        /// - `payload` is the encoded form of the key's latest insert or update record. It is meaningful only if the
+        ///   table has fewer than `count` rows with the key.
         package let inTopic: (count: Int64, payload: [UInt8])
         package let key: RowKey
     }
@@ -27,16 +29,19 @@ package final class TableComparison {
         var columnNumbers: [String: Int] = [:]
         var truncations = TruncateEvents()
         var isKeyless = false
-        /// The known harmless causes of mismatches between a table and its topic, such as expired records. Only the
-        /// first cause is kept for each kind of mismatch. A mismatch with such a cause does not prove that the
-        /// connector has lost a change event.
+        /// For each kind of mismatch between a table and its topic, a known cause that can explain such a mismatch. For
+        /// example, expired records can explain why a row is missing from the topic. A mismatch of a kind that is
+        /// listed here does not prove that the connector has lost a change event.
+        ///
+        /// If several causes explain the same kind of mismatch, the dictionary keeps the cause that was reported first.
         var explanations: [TableComparisonResult.Finding: InconclusiveCause] = [:]
     }
 
     private struct KeyState {
         var history: KeyHistory
-        /// Counts the table's rows that have this key. If the table has no primary key, the whole row serves as the
-        /// key, and the value has a second counter: the number of these identical rows according to the topic's events.
+        /// Counts the table's rows that have this key. In a table without a primary key, the whole row serves as the
+        /// key, so several rows can have the same key. For such a table, `copies` also counts how many of these rows
+        /// should exist according to the topic's events.
         var copies = KeylessRowHistory()
         var rowPayload: [UInt8] = []
         var recordPayload: [UInt8] = []
@@ -64,10 +69,11 @@ package final class TableComparison {
         store = KeyRangeStore(limits: limits, makeFile: makeFile)
     }
 
-    /// Registers a table and its topic for the comparison. Tables and topics that must be compared together, such as
-    /// the tables that share a topic, form a *group*.
+    /// Adds a table and its topic to a *group*, which is a set of tables and topics that are compared together. For
+    /// example, all tables that are written to the same topic form one group. This method creates the group if it does
+    /// not exist yet.
     ///
-    /// - Returns: The number of the group, which is created if necessary.
+    /// - Returns: The group's index in `groups`.
     package func addToGroup(table: String, topic: String) throws -> Int {
         let name = direction == .tableToTopic ? topic : table
         let number = groupNumbers[name] ?? groups.count
@@ -137,11 +143,12 @@ package final class TableComparison {
         }
     }
 
-    /// Returns true if the comparison can still prove a difference between a table and its topic in the given group.
-    /// Related tables and topics are compared as one group, and `group` is the group's index.
+    /// Returns true if comparing a group of related tables and topics can still prove that they differ. `group` is the
+    /// index of the group.
     ///
-    /// Returns false if the comparison of the group was abandoned. Also returns false if every kind of mismatch already
-    /// has a possible explanation, such as expired records, so that a mismatch would prove nothing.
+    /// A mismatch proves nothing if it has a harmless explanation. For example, a row can be missing from the topic
+    /// because its record has expired. The result is false if such an explanation exists for every kind of mismatch, or
+    /// if the comparison of the group was abandoned.
     package func canFindDifferences(in group: Int) -> Bool {
         !groups[group].result.isAbandoned
             && groups[group].explanations.count < TableComparisonResult.Finding.allCases.count

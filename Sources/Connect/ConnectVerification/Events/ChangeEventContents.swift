@@ -32,8 +32,10 @@ package enum ChangeEventContents {
         }
     }
 
-    /// Returns the hashes of the old row and the new row in a change event without a key. The result omits a row that
-    /// the event lacks. The hashes are valid only within one process.
+    /// Returns the hashes of the `before` row and the `after` row of a change event, for each of these rows that is
+    /// present. Returns an empty array if the event has a record key.
+    ///
+    /// Swift's hash values differ between processes, so do not store the hashes.
     package static func keylessRowHashes(of event: ConnectRecord) -> [Int] {
         guard event.key.value.isNull else { return [] }
         return ["before", "after"].compactMap {

@@ -6,9 +6,8 @@ package import ConnectAPI
 /// therefore takes the key's last record in the topic, and changes some of its fields. To learn which fields to change,
 /// the repair compares two samples: the record for an insert of a row, and the record for a deletion of that row.
 extension RecordLayout {
-    /// Tests `deletion(after:)` on a sample row. That method builds the records that announce the deletion of a row.
-    /// Returns true if these records equal the records that the connector's transforms and converters produce for the
-    /// same deletion.
+    /// Returns true if `deletion(after:)` builds the correct delete records for a sample row. The correct records are
+    /// the records that the connector's transforms and converters produce when that row is deleted.
     func reproducesSampleDeletion() -> Bool {
         let expected = samples.withOtherRow
         return deletion(after: expected.create).elementsEqual(expected.deletion) {
@@ -38,14 +37,13 @@ extension RecordLayout {
 
     /// Converts the record value `target` into the value of a delete record.
     ///
-    /// Two sample records, an insert and a delete of the same row, show which fields a delete changes. This method
-    /// changes the same fields in `target`. It adds no field and changes no field's type, because `target` may have an
-    /// older schema.
+    /// The method compares two sample records, an insert and a delete of the same row. Where a field differs between
+    /// the samples, the method copies the field from the sample delete to `target`. It never adds a field or changes a
+    /// field's type, because `target` may have an older schema.
     ///
-    /// - Parameter change: The values of the sample insert record and of the sample delete record.
-    /// - Parameter rows: `sample` is the hash of the row in the sample records, and `deleted` is the row that is being
-    ///   deleted. A field of the sample delete record can hold the whole sample row, as Debezium's `before` field does.
-    ///   This method sets such a field to `deleted`.
+    /// - Parameter change: The values of the sample insert and the sample delete.
+    /// - Parameter rows: `sample` is the hash of the sample row, and `deleted` is the row to delete. If a field to copy
+    ///   contains the whole sample row, as Debezium's `before` field does, the method writes `deleted` instead.
     private static func applying(
         _ change: (write: Value, delete: Value), to target: Value,
         rows: (sample: ValueDigest, deleted: Value)
@@ -56,8 +54,8 @@ extension RecordLayout {
                 ValueDigest(new) != ValueDigest(written)
             else { continue }
             if ValueDigest(new) == rows.sample {
-                // This field of a delete record holds the whole deleted row, like Debezium's `before` field. The sample
-                // record has the sample row here, so substitute the row that is really being deleted.
+                // This field holds the whole deleted row, like Debezium's `before` field. `new` comes from an example
+                // delete record and contains only an example row, so use the row that is really being deleted.
                 changes[name] = rows.deleted
             } else if new.namedFields != nil {
                 changes[name] = applying((written, new), to: old, rows: rows)

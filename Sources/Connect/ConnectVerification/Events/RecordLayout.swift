@@ -110,11 +110,12 @@ package struct RecordLayout {
         }
     }
 
-    /// Returns an empty `EncodedRowIndex`, which compares the table's rows with the topic's records without decoding
-    /// the records. That comparison must be able to tell which bytes of a record are the row, and which are the change
-    /// event's metadata. Returns nil if that is not possible.
+    /// Creates an empty `EncodedRowIndex`. The caller uses the index to compare table rows with topic records as bytes,
+    /// without decoding the records.
     ///
     /// - Parameter event: The snapshot event that was used to create this `RecordLayout`.
+    /// - Returns: The index, or nil if the row's bytes in an encoded record cannot be separated from the change event's
+    ///   metadata.
     package func makeIndex(event: ConnectRecord, pipeline: some EventPipeline, keysMax: Int)
         throws(ConnectError) -> EncodedRowIndex?
     {
@@ -134,9 +135,9 @@ package struct RecordLayout {
                 EncodedRowIndex.row(in: $0, before: terminator)
             }
         }
-        // Check that the converter really encodes the row before the value of `source.version`. The code above has
-        // encoded two events with different rows, and `rows` holds each event's bytes up to that value. If these bytes
-        // are the same for both events, they cannot contain the row, so return nil.
+        // Check that the converter really encodes the row before `source.version`. `rows` holds the encoded bytes that
+        // precede `source.version`, for two events with different rows. If the row comes first, `rows[0]` and `rows[1]`
+        // must differ.
         return rows[0] == rows[1] ? nil : EncodedRowIndex(terminator: terminator, keysMax: keysMax)
     }
 
@@ -232,13 +233,14 @@ package struct RecordLayout {
         deletionMarkers = (operations.isEmpty ? markers : operations).map(DeletionMarker.init)
     }
 
-    /// Checks this layout against the sample records. Throws if the layout misreads a sample record, for example if it
-    /// does not recognize the record of a delete event as a deletion.
+    /// Tests this `RecordLayout`'s rules for reading records. The test uses `samples`, which are the records of known
+    /// inserts, updates and deletes. Throws if the rules misread a sample, for example if they do not recognize a
+    /// delete.
     private func checkSamples() throws(ConnectError) {
         let key = writtenKey(of: samples.snapshot)
-        // The sample snapshot, insert and update records describe the same row, so the layout must derive the same
-        // `RowKey` from all of them. If the table has no primary key, the update counts as two changes: it deletes the
-        // old row and inserts the new row.
+        // `samples` has three records for the same row: one from a snapshot, one from an insert and one from an update.
+        // Check that all three records yield the same `RowKey`. In a table without a primary key, an update counts as a
+        // delete followed by an insert, so the update yields the key twice.
         guard key != nil, samples.writes.allSatisfy({ writtenKey(of: $0) == key }),
             effects(of: samples.update)?.map(\.key) == (isKeyless ? [key, key] : [key]),
             writtenKey(of: samples.withOtherRow.create) != nil

@@ -10,12 +10,10 @@ extension ConnectRecord {
     /// The fields of an event's `source` that are the same in all events of a table.
     private static let constantSourceFields = ["connector", "name", "db", "schema", "table"]
     private static let connectorHeader = "__debezium.context.connectorLogicalName"
-    /// The amount that `withOtherMetadata` adds to the timestamps in its copy of a change event. The verification
-    /// converts both the original event and the copy to Kafka records. The differences between the two records reveal
-    /// the fields that depend on the time.
+    /// The amount that `withOtherMetadata` adds to each timestamp when it copies a change event. Comparing the Kafka
+    /// records for the original event and for the copy shows which record fields depend on the time.
     ///
-    /// The amount exceeds one day even if a timestamp counts nanoseconds, so that fields that hold only a date differ
-    /// too.
+    /// A field that holds only a date must change too. The amount is therefore more than one day, even in nanoseconds.
     private static let largeIncrement: Int64 = 100_000_000_000_001
 
     var createEvent: ConnectRecord { replacing(["op": .string("c")]) }

@@ -32,23 +32,23 @@ struct SampleRecords {
     let snapshot: ConnectRecord
     let update: ConnectRecord
     let original: Changes
-    /// The records for inserting and deleting the same row as in `original`, but at a different time and at a different
-    /// position in the database's log.
+    /// A variant of `original` that inserts and deletes the same row. Only the metadata of the change events differs:
+    /// their time and their position in the database's log.
     let withOtherMetadata: Changes
     let withOtherRow: Changes
-    /// Three copies of the sample insert event, converted to topic records. Each copy has one name changed: the
-    /// connector name, the database name or the table name. Comparing such a record with `original.create` shows which
-    /// part of a record contains that name.
+    /// Three variants of the sample insert record `original.create`. They are built with a different connector name, a
+    /// different database name and a different table name, respectively. The difference between a variant and
+    /// `original.create` shows where that name appears in a record.
     ///
-    /// The array omits a copy if the transforms route that copy to a different topic.
+    /// A variant is missing from the array if the transforms route it to a different topic.
     let otherOrigins: [(part: RecordOrigin.Part, record: ConnectRecord)]
 
-    /// The topic records for four sample change events, which all write the same row:
+    /// Four sample Kafka records that each add or update the same table row:
     ///
-    /// - The snapshot event.
-    /// - The insert event.
-    /// - The same insert event with a different time and a different position in the database's log.
-    /// - The update event.
+    /// - The record of a snapshot event.
+    /// - The record of an insert.
+    /// - The record of the same insert, with a different time and a different position in the database's log.
+    /// - The record of an update.
     var writes: [ConnectRecord] { [snapshot, original.create, withOtherMetadata.create, update] }
 
     /// Builds example change events, such as an insert and an update, for the row in `event`. Then passes these events

@@ -6,8 +6,8 @@ package struct TopicRecordOrigin: Equatable {
     let timestamp: Int64
     /// True if the record was written around the time of the table scan, so that the scan may not have seen its change.
     let isInWindow: Bool
-    /// True if another producer may have written this record. That is the case if the record inserts or updates a row,
-    /// and nothing proves that this connector wrote the record for one of the compared tables.
+    /// True if this record is an insert or an update that another producer may have written. Such a record counts as
+    /// this connector's own only if it identifies both this connector and one of the compared tables.
     package var mayBeForeign = false
 
     package init(partition: Int, offset: Int64, timestamp: Int64, isInWindow: Bool) {

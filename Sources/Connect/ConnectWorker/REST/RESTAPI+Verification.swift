@@ -23,8 +23,9 @@ extension RESTAPI {
     /// Returns the herder's latest snapshot if this worker is responsible for verifying the connector. Otherwise throws
     /// an error, which makes the REST server forward the request to the responsible worker.
     ///
-    /// The responsible worker is the worker that runs the connector's first task, because a repair needs that task. If
-    /// the task is not assigned, the leader of the Connect cluster is responsible.
+    /// A verification compares the connector's tables with their topics, and can repair the topics. The connector's
+    /// first task writes the repair records, so the worker that runs this task is responsible. If no worker runs the
+    /// task, the leader of the Connect cluster is responsible.
     private func verifierSnapshot(for name: String) throws -> HerderSnapshot {
         let (job, current) = (Job(name, task: 0), try herderSnapshot(with: name))
         if current.assignedJobs.contains(job) { return current }

@@ -5,24 +5,24 @@ internal import ConnectVerification
 internal import Model
 private import Synchronization
 
-/// The Kafka records that correct one row in a topic that differs from its database table. The records either write or
-/// delete the row.
+/// The fix for one row that differs between a database table and the table's topic. The fix consists of Kafka records
+/// that write the row to the topic or delete the row from the topic.
 struct Correction {
     var records: [ProducerRecord]
     /// The hash of the row to correct. If the table has no key, the capture task uses this hash to check whether the
     /// row has changed since the repair of the topic began. If the row has changed, the task discards `records`.
     ///
-    /// The hash is nil if the row exists only in the topic. `records` then only delete the row, which stays correct
-    /// even if the table changes concurrently.
+    /// The hash is nil if the row is in the topic but not in the table. In that case, `records` contains only
+    /// deletions. These deletions are correct even if the table changes during the repair, so they need no check.
     var rowHash: Int?
 }
 
-/// The state that a running capture task shares with the threads that verify and repair its topics
+/// The state that a running change data capture task shares with the threads that verify and repair its topics
 /// (docs/design/capture.md).
 ///
-/// A repair passes its records to the task, and the task writes these records after its next batch. If the task has
-/// captured a change of a key since the repair began, the task drops the repair records of that key, because the
-/// captured change is newer.
+/// If a topic differs from its database table, a repair thread queues corrected records here. The task writes these
+/// records after its next batch. If a row has changed again since the repair began, the row's corrected records are
+/// outdated, and the task drops them.
 final class VerifiedTask: Sendable {
     struct RepairSummary {
         /// The number of row corrections that the task has written to each topic.
@@ -95,8 +95,10 @@ final class VerifiedTask: Sendable {
         }
     }
 
-    /// The summary of the running repair. The value is nil until the task has written all queued repair records, and
-    /// Kafka has acknowledged these records or committed their transaction.
+    /// The summary of the running repair. The value is nil until both of these conditions hold:
+    ///
+    /// - The task has written all queued repair records.
+    /// - Kafka has acknowledged these records, or has committed their transaction.
     var repairSummary: RepairSummary? {
         repair.withLock {
             $0.flatMap { $0.queue.isEmpty && !$0.isUnconfirmed ? $0.summary : nil }

@@ -214,9 +214,9 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
     /// Publishes the verification status of each database table that this task captures. A verification compares a
     /// table with its Kafka topic.
     ///
-    /// A verification can also make the task write records that repair the topic. If such records are still
-    /// unconfirmed, a transactional task requests a commit here. Any other task waits for the brokers to acknowledge
-    /// the records.
+    /// If a verification has made the task send records to repair the topic, this method also makes sure that these
+    /// records get stored. A transactional task requests a commit. A non-transactional task waits for the brokers to
+    /// acknowledge the records.
     private func serveVerifications() throws(ConnectError) {
         guard let (connection, version) = verified else { return }
         let checks = connection.checks

@@ -8,8 +8,8 @@ internal import Platform
 /// comparison. The thread runs for as long as the task runs (docs/design/capture.md).
 enum BackgroundVerifier {
     private static let pollInterval = Duration.milliseconds(250)
-    /// The limits of the interval at which the thread checks whether topics have lost records. Within these limits, the
-    /// interval equals the worker's offset flush interval.
+    /// The lower and upper bounds on the time between two checks for records that were removed from the connector's
+    /// topics. The verifier uses the worker's offset flush interval, clamped to these bounds.
     private static let topicListingInterval = (min: Duration.seconds(2), max: Duration.seconds(60))
     /// The maximum number of tables in one background verification. The limit exists because the status shows no result
     /// until the verification has compared all its tables.
@@ -35,9 +35,11 @@ enum BackgroundVerifier {
         }.detach()
     }
 
-    /// Finds the topics that have lost records, and requests a new comparison of these topics with their tables. This
-    /// method runs even with `verification.mode=off`. In that mode, the task's status still shows the result of the
-    /// last `martlet connect verify`, and lost records make that result outdated.
+    /// Checks whether records have been removed from the connector's topics. If so, the method requests a new
+    /// comparison of each affected topic with its database tables.
+    ///
+    /// The method runs even with `verification.mode=off`. In that mode, the task's status still shows the result of the
+    /// last `martlet connect verify`, and that result is no longer valid once records have been removed.
     private static func detectRemovedRecords(of task: VerifiedTask, _ services: PluginServices) {
         let tracker = task.checks.withState { $0.tracker }
         guard tracker.hasTopics else { return }

@@ -5,12 +5,12 @@ internal import Model
 internal import Records
 
 /// One pass that reads captured tables and their topics, and adds the rows and the records to a new `TableComparison`
-/// (docs/design/capture.md).
+/// (docs/design/capture.md). Each row first passes through the connector's transforms and converters, so that it has
+/// the same form as a record.
 ///
-/// The topics lag behind the tables, so a row may match any record in a *window* of offsets. The window starts at the
-/// end offsets that the topic had before the table scan. The window ends when the connector has delivered every change
-/// that the scan may have seen. Each row passes through the connector's transforms and converters before it is compared
-/// with a record.
+/// A row can change during the scan, and the change reaches the topic only later. The comparison therefore accepts any
+/// version that the row has in the topic within a *window* of offsets. The window starts at the topic's end offsets
+/// before the table scan. It ends where the connector has delivered every change that the scan may have seen.
 final class SourceScan {
     /// What `SourceScan` knows about a topic after reading the tables whose change events go to that topic.
     private struct ScannedTopic {
@@ -27,12 +27,12 @@ final class SourceScan {
     /// the tables with the topics runs before the repair. The repair examines only the keys that this comparison could
     /// not confirm as matching.
     struct RepairScope {
-        /// The keys for which the table and the topic differ, and the keys that could not be compared because their
-        /// rows changed during the table scan.
+        /// The row keys that the repair must examine. A key is included if its table row does not match its record in
+        /// the topic. A key is also included if its row changed during the table scan, and so could not be compared.
         var keys = KeyFilter()
-        /// For each topic, an index of the latest record of each key. The indexes were built while the tables were
-        /// compared with their topics, and they show which records matched their table rows. The repair uses the
-        /// indexes to skip the matching records without decoding them.
+        /// For each topic, an index of the latest record of each key. An index also shows which of these records
+        /// matched their table rows when the connector compared the tables with the topics. When the connector later
+        /// repairs a topic, it skips the matching records without decoding them.
         var indexes: [String: EncodedRowIndex] = [:]
     }
 
@@ -48,12 +48,15 @@ final class SourceScan {
     private let session: VerificationSession
     private let reader: any CapturedTableReader
     private let router: TableRouter
-    /// The keys to compare, or nil to compare all keys. The value is set if this scan is part of a repair of the
-    /// topics. Such a scan also keeps the encoded records, because the repair may have to write them.
+    /// The row keys to compare if this scan is part of a repair, which corrects topics that differ from their database
+    /// tables. During a repair, the scan also keeps the encoded records, because the repair may have to write them.
+    ///
+    /// The value is nil if the scan is not part of a repair. The scan then compares all keys.
     private let repair: RepairScope?
     private var topics: [String: ScannedTopic] = [:]
-    /// For each topic, an index of the latest record of each key. The scan uses the index to compare table rows with
-    /// records byte by byte, so that equal rows need not be decoded.
+    /// For each topic, an index of the latest record of each key. The scan encodes each table row and looks it up in
+    /// the index. If the row and the record have the same bytes, the scan skips the more expensive comparison of their
+    /// decoded values.
     private(set) var indexes: [String: EncodedRowIndex]
     private var rangesBeforeWindow = TopicScanner.OffsetRanges()
     private var positions: [TopicPartition: Offset] = [:]
@@ -67,8 +70,8 @@ final class SourceScan {
         session.beginComparison()
     }
 
-    /// Returns the record layout of the table from which a record originates. Returns nil if the record cannot be
-    /// attributed to one of the compared tables.
+    /// Finds the database table that `record` came from, and returns the description of that table's record format.
+    /// Returns nil if the record matches none of the tables that this scan verifies.
     func owner(of record: ConnectRecord) -> RecordLayout? {
         topics[record.topic].flatMap { topic in
             topic.layouts.first { $0.isOwner(of: record, isOnlyTable: topic.hasOneTable) }
@@ -94,11 +97,11 @@ final class SourceScan {
                     group, because: "\(error)".masking(session.services.secrets))
             }
         }
-        // If no two tables can share a topic, the topic identifies the table, so the records need not contain the
-        // table's name.
+        // Mark the topics that receive the events of only one table. A record in such a topic can be matched to its
+        // table even if the record does not contain the table's name.
         //
-        // It is enough to check the tables that exist now. A table that is created later writes its records after the
-        // scan began, and the comparison does not report such records as differences.
+        // A table that is created later might write to the same topic. That is harmless, because this verification
+        // reports no differences for records that were written after it began.
         guard try !router.mayMergeTables() else { return }
         for (name, topic) in topics { topics[name]?.hasOneTable = topic.layouts.count == 1 }
     }
@@ -174,10 +177,11 @@ final class SourceScan {
             // If `TableRouter` failed to determine the table's topic earlier, throw that error now. `table.topic` is
             // only a guess in that case, so continuing could compare the table with the wrong topic.
             if let failure = table.routingFailure { throw failure }
-            // Read a sample change event from the table. If the topic needs a repair later, the repair copies this
-            // event's metadata into the delete events that it writes. These delete events must not look older than the
-            // records that are already in the topic. The sample must therefore be read after the topics' end offsets
-            // have been fetched.
+            // Read a sample change event from the table. A later repair of the topic copies this event's metadata into
+            // the delete events that it writes.
+            //
+            // Read the sample only after the topics' end offsets have been fetched. With an earlier sample, the delete
+            // events could look older than the records that are already in the topic.
             let event = try reader.sampleEvent(of: table.name)
             do throws(ConnectError) {
                 let layout = try RecordLayout(
@@ -232,9 +236,9 @@ final class SourceScan {
             guard repair?.keys.mayContain(row.key) != false else { return }
             let payload = repair == nil ? [] : Correction(record, for: event).payload
             try session.comparison.add(row, to: group, payload: payload)
-            // The table has two rows with this key. The first row was identical to the key's record in the topic, so
-            // the scan did not add that row to the comparison. But the comparison must receive two rows to report a
-            // duplicate key, so add the current row twice. The comparison ignores the column values of duplicates.
+            // The current row has the same key as an earlier row. The scan skipped the earlier row, because it matched
+            // its record in the topic. The comparison reports a duplicate key only if it receives two rows, so add the
+            // current row again in place of the earlier row. Only the key matters for that report.
             if verdict == .duplicatesMatchedRow { try session.comparison.add(row, to: group) }
         }
         // The scan converts rows in the same way as the task does. If the conversion loses a column value, the value is

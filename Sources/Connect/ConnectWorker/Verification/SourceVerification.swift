@@ -137,9 +137,9 @@ final class SourceVerification {
         try reader.markLogPosition()
         var scope = SourceScan.RepairScope(indexes: scan.indexes)
         if session.task == nil {
-            // `waitUntilMarkIsReached` below waits until the connector's task has caught up with the database. The task
-            // is not running on this worker, and if it is not running elsewhere either, the wait never ends. So first
-            // compare the tables with their topics, and skip the wait if all rows match.
+            // The connector's task is not running on this worker, and might not be running at all. In that case,
+            // `waitUntilMarkIsReached` below would wait in vain for the task to catch up with the database. So compare
+            // the tables with their topics first, and wait only if this comparison finds a difference.
             try scan.readNewRecords()
             let results = try session.compareTablesWithTopics()
             guard results.contains(where: \.hasFindings) else { return (results, scope) }
@@ -199,12 +199,12 @@ final class SourceVerification {
         return result.hasFindings ? Self.undecided : .equal
     }
 
-    /// Returns true if the comparison of a table with its topic must be repeated because the topic of another table is
-    /// unknown.
+    /// Returns true if the comparison of a table with its topic was incomplete for a temporary reason, and must be
+    /// repeated.
     ///
-    /// If the lookup of a table's topic fails, that table might write to the compared topic too. The comparison then
-    /// skips the records that could belong to either table. A second attempt can succeed, because the lookup often
-    /// fails only during a concurrent DDL statement.
+    /// The verification looks up which topic each table writes to. If this lookup fails for another table, that table
+    /// might write to the compared topic too. The comparison then has to skip the records that could belong to either
+    /// table. The lookup often fails only while a DDL statement is running, so a later comparison can be complete.
     private func dependsOnFailedRouting(_ result: TableComparisonResult) -> Bool {
         router.isProvisional && result.skipCause == InconclusiveCause.foreignRecord.reason
     }

@@ -26,12 +26,12 @@ final class TableRouter {
         (self.session, self.reader) = (session, reader)
     }
 
-    /// True if the router cannot tell yet whether the connector's transforms send any table's events to a different
-    /// topic. If they do, several tables could share one topic.
+    /// True if it is still unknown whether the connector's transforms reroute any table's events to a different topic.
+    /// Rerouting matters because it can make several tables share one topic.
     ///
-    /// The value is true if the router has found no such table so far, but has failed to read a sample row from at
-    /// least one table. Without a sample row, the router cannot determine that table's topic. A later verification may
-    /// be able to read the row.
+    /// The router needs a sample row of a table to determine the table's topic. The value is true if the query for a
+    /// sample row has failed for at least one table, and none of the other tables is rerouted. The query may succeed in
+    /// a later verification.
     var isProvisional: Bool { hasUnroutedTable && !hasReroutedTable }
 
     /// Returns the tables that were selected for verification. The result also includes every other table that shares a

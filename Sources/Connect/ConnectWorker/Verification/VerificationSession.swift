@@ -251,8 +251,9 @@ final class VerificationSession {
     }
 }
 
-/// The methods that apply a capture connector's transforms and converters for a verification. Headers stay encoded and
-/// are compared as bytes, because parsing their values is expensive.
+/// The methods that apply the transforms and converters of a change data capture (CDC) connector, so that the rows of a
+/// table can be compared with the records in its topic. Record headers are not decoded, because parsing their values is
+/// expensive. They are compared as bytes instead.
 extension VerificationSession: EventPipeline {
     func transform(_ event: ConnectRecord) throws(ConnectError) -> ConnectRecord? {
         do { return try pipeline.transform(event) } catch { throw error.error }

@@ -34,9 +34,9 @@ final class ClientIdentity: Sendable {
                 credentials?.httpAuthorization
             }
         }
-        // Each refresh requests the metadata of all partitions, which is expensive on a large cluster. The cached
-        // result therefore stays valid for a time that grows with the number of partitions. `outcome.extraDelay` is
-        // proportional to that number.
+        // Refreshing the cached health status is expensive on a large cluster, because it requests the metadata of all
+        // partitions. So the more partitions the cluster has, the longer the status is cached: `outcome.extraDelay` is
+        // a duration that is proportional to the partition count.
         health = CachedValue(
             maxAge: .seconds(2),
             isCurrent: { outcome, time in SystemClock.monotonic() - time < outcome.extraDelay * 10 }

@@ -2,14 +2,14 @@ internal import Model
 internal import TextFormats
 
 extension NodeConfiguration {
-    /// Returns the configuration that results if the dynamic listener, TLS and SASL configs in `dynamic` are written
-    /// into `server.properties`. Call this method on the configuration that the node started with.
+    /// Returns a copy of this configuration with the dynamic listener, TLS and SASL configs in `dynamic` applied, as if
+    /// they were written in `server.properties`. Call this method on the configuration that the node started with.
     ///
-    /// - Parameter renewedSecrets: New values for the settings that `server.properties` reads from separate secret
-    ///   files. A setting is listed if its file has changed since the node started.
-    /// - Throws: if a node could not start with the result. The method also throws if the result changes something that
-    ///   is fixed at startup: a controller listener, the security protocol of a listener, or the presence of an
-    ///   advertised listener.
+    /// - Parameter renewedSecrets: The new values of the settings whose secret files have changed since the node
+    ///   started.
+    /// - Throws: if a node could not start with the new configuration. Also throws if the new configuration changes the
+    ///   controller listeners, changes a listener's security protocol, or removes a listener that the broker
+    ///   advertises.
     public func applyingListenerConfigs(
         of dynamic: BrokerSettings, renewedSecrets: [String: String] = [:]
     ) throws(InvalidConfiguration) -> NodeConfiguration {

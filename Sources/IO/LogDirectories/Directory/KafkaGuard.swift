@@ -48,8 +48,8 @@ public struct KafkaGuard: Sendable {
             defer { file.close() }
             try file.write([SharedBytes(utf8: Self.explanation)], at: 0)
         } catch {
-            // Ignore a full disk, because the README file is optional. The directory at `path` keeps Apache Kafka from
-            // starting even if that directory is empty.
+            // Ignore a full disk, because the README file is only an explanation for operators. The mere existence of
+            // the README's parent directory (`path`) is what keeps Apache Kafka from starting.
             guard error.kind == .noSpace else { throw error }
         }
     }

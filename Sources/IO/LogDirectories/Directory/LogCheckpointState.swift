@@ -13,9 +13,11 @@ public struct LogCheckpointState: Hashable, Sendable {
     /// All records below this offset were durable before the log was opened. The offset comes from the write-ahead
     /// journal of the log directory, and not from the checkpoint files or the log's manifest file.
     public var durableEnd = Offset.zero
-    /// The end offset of the records that this log may have lost, or nil if no loss is suspected. The value is zero if
-    /// a loss is suspected but its end offset is unknown. A loss is suspected if records are missing from the
-    /// write-ahead journal, or if the journal replay could not write records to the log.
+    /// An offset below which this log may have lost records. Nil means that no loss is suspected. Zero means that a
+    /// loss is suspected, but that the affected offsets are unknown.
+    ///
+    /// A loss is suspected if records are missing from the write-ahead journal, or if the journal replay could not
+    /// write records to the log.
     public var lostEnd: Offset?
     /// The log directories whose journals were replayed during this startup. The value is nil if the log is opened
     /// after startup.

@@ -28,8 +28,10 @@ public struct SwapEvidence {
         }
     }
 
-    /// Returns the logs that may have replaced the `-delete` log at `path`, sorted by path. These logs are the current
-    /// logs of the same partition in any log directory.
+    /// Returns the partition's current logs in all log directories, sorted by path. The caller can check whether one of
+    /// these logs has replaced the deleted log at `path`.
+    ///
+    /// - Parameter path: The directory of a deleted log of the partition. The directory's name ends in `-delete`.
     public func possibleReplacements(ofLogAt path: String)
         -> [(partition: TopicPartition, path: String)]
     {
@@ -89,8 +91,8 @@ extension LogDirectory.Contents {
         recoveryPoints[name] = row(\.recoveryPoints)
         logStarts[name] = row(\.logStarts)
         highWatermarks[name] = row(\.highWatermarks)
-        // Clear the cleaner offset, because it describes only the replaced log. The new log may be a copy of the
-        // leader's log, and the leader may not have compacted up to that offset yet.
+        // Clear the cleaner offset, because it shows how far the replaced log was compacted. The future log that
+        // replaces it may have been copied from the leader, and the leader may not have compacted that far.
         cleanerOffsets[name] = nil
         futures.removeAll { $0.path == path }
     }

@@ -9,13 +9,13 @@ extension LogDirectory {
         return try JournalFile.status(in: path, on: fileSystem) != .hasLiveEntries
     }
 
-    /// Durably creates the `KafkaGuard` subdirectory, which prevents Apache Kafka from starting. Call this method
-    /// before the first change to a log, and before the clean shutdown marker is removed.
+    /// Durably creates the `KafkaGuard` subdirectory. This subdirectory keeps Apache Kafka from starting until Martlet
+    /// has made the log files ready for Kafka. Call this method before the first change to a log, and before the clean
+    /// shutdown marker is removed.
     ///
-    /// If a startup finds this subdirectory but no valid write-ahead journal, it concludes that records may have been
-    /// lost. To avoid a false alarm, this method first replaces a missing or corrupt journal with an empty journal. It
-    /// does so only if the old journal cannot have held records, because the previous process stopped cleanly or used
-    /// no journal.
+    /// If the subdirectory exists at startup and the write-ahead journal is missing or corrupt, the broker assumes that
+    /// records may have been lost. That would be a false alarm if the previous process stopped cleanly or used no
+    /// journal. In those two cases, this method first replaces a missing or corrupt journal with an empty journal.
     ///
     /// - Parameter salt: A random value for the header of a new journal.
     public func createGuard(salt: @autoclosure () -> UInt32) throws(LogError) {

@@ -127,10 +127,10 @@ public final class Journal: Sendable {
         protected.withLock { $0.onFailure = $0.isClosed ? nil : onFailure }
     }
 
-    /// Makes the journal keep all entries that it writes from now on, until `releaseGroups` is called. Call this method
-    /// before `submit`.
+    /// Prevents the journal from discarding the entries that it writes from now on. To protect an entry, call this
+    /// method before passing the entry to `submit`. `releaseGroups` ends the protection.
     ///
-    /// - Returns: The journal position from which entries are kept, or nil if the journal is not open.
+    /// - Returns: The journal position at which the protected entries start, or nil if the journal is not open.
     public func retainGroups() -> Int? { protected.withLock { $0.state?.retainGroups() } }
 
     /// Lets the journal discard the entries before the journal position `position`, or all entries if `position` is

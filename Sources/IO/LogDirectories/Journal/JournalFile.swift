@@ -125,13 +125,13 @@ public struct JournalFile: Sendable {
 
     /// Returns the header to write when the journal is emptied.
     ///
-    /// Normally, the method copies the size of the ring buffer's initialized part (`initializedBytes`) from the current
-    /// header into `empty`, and returns the result. This lets the journal file keep its size, so that it does not have
-    /// to grow again. If the journal is damaged, or if its capacity or format has changed, the method returns `empty`
-    /// unchanged.
+    /// Normally, the result is `empty` with the `initializedBytes` of the current header. That value says how much of
+    /// the journal's ring buffer has already been written. Keeping the value lets the file keep its size, so that the
+    /// file does not have to grow again. If the journal is damaged, or if its capacity or format has changed, the
+    /// result is `empty` unchanged.
     ///
-    /// - Parameter empty: The header of an empty journal. This header has a new random salt, which invalidates the old
-    ///   entries that remain in the file.
+    /// - Parameter empty: The header of an empty journal. It has a new random salt, so the old entries that remain in
+    ///   the file are invalid under this header.
     func keepingRing(in empty: JournalHeader) throws(LogError) -> JournalHeader {
         guard let header, header.capacity == empty.capacity, header.salt != empty.salt,
             header.initializedBytes > 0,
@@ -140,16 +140,17 @@ public struct JournalFile: Sendable {
         else { return empty }
         var kept = empty
         kept.initializedBytes = header.initializedBytes
-        // Scan the ring buffer with the new header (`kept`), as the next startup will do. This scan starts at a
-        // different position than the scan above, so its result can differ. Reuse the ring buffer only if this scan
-        // finds no entries and no damage.
+        // Check that the next startup will see an empty, undamaged journal if the old ring buffer stays in the file.
+        // The scan above does not prove this, because it used the old header. With the new header (`kept`), a scan
+        // starts at a different position.
         var hasGroups = false
         return try forEachGroup(under: kept) { _ in hasGroups = true } || hasGroups ? empty : kept
     }
 
-    /// Empties the journal by writing and syncing the header `empty`. Then truncates the file, so that only the first
-    /// `empty.initializedBytes` bytes remain after the header. The caller must have replayed the journal's entries and
-    /// synced the segments.
+    /// Empties the journal. The caller must already have replayed the journal's entries and synced the log segments.
+    ///
+    /// The argument `empty` is the header of an empty journal. This method writes and syncs that header, and then
+    /// truncates the file to the header plus `empty.initializedBytes` bytes.
     mutating func reset(to empty: JournalHeader, on fileSystem: any FileSystem) throws(FileError) {
         // Write the new header before truncating the file. The header contains the expected file size, and a shorter
         // file counts as damaged. With the opposite order, a crash could leave the old header in a file that is too

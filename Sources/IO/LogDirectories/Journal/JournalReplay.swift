@@ -20,17 +20,17 @@ public struct JournalReplay: Sendable {
             /// after the log was deleted.
             case noManifest
             /// The partition log contradicts the journal entries in one of two ways:
-            /// - The log's manifest counts fewer truncations of the log than the journal entries do. The log may be an
-            ///   outdated copy.
+            /// - The log's manifest file and each journal entry record how often the log has been truncated, and the
+            ///   manifest has the lower count. The log may be an outdated copy.
             /// - The log and the journal entries have different record batches at the same file position.
             case conflict
         }
 
-        /// The identity of the partition log, as recorded in the journal entries that the replay could not write to
-        /// that log.
+        /// Identifies the partition log to which the replay could not write the journal entries. The value is taken
+        /// from these entries.
         ///
-        /// The identity includes the log's generation, which is the number of times that the log was truncated. If the
-        /// entries record different generations, this property holds the highest generation.
+        /// The value includes the log's generation, which counts the log's truncations. If the entries have different
+        /// generations, the value has the highest generation.
         public internal(set) var source: JournalEntry.Source
         public internal(set) var offsets: Range<Offset>
         public let cause: Cause

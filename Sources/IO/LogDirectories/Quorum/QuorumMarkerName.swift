@@ -1,8 +1,8 @@
 /// The names of the empty marker files that restrict a controller's participation in elections. Apache Kafka ignores
 /// these files.
 ///
-/// The marker files that keep the controller from voting are not hidden files. A copy of a log directory with `cp -a
-/// old/* new/` would skip a hidden marker file, and the controller could then vote although it must not.
+/// The name of a marker that forbids voting must not start with a dot. Otherwise, a `cp` command with a `*` wildcard
+/// would skip the marker, and a controller that starts from the copied log directory could vote.
 public enum QuorumMarkerName {
     /// The controller is known to have lost metadata records, and has not caught up with a leader yet.
     public static let dataLoss = "martlet_forgotten"

@@ -73,9 +73,11 @@ public struct SetAsideEntry: Hashable, Sendable {
         time = Timestamp(milliseconds)
     }
 
-    /// Returns how long the node keeps these set-aside records, or nil if it keeps them until an operator discards
-    /// them. The records of a stray log never expire, because Apache Kafka does not delete stray logs either. An empty
-    /// stray log expires normally.
+    /// Returns how long the node keeps this entry, which holds records that were moved out of a log. Returns nil if the
+    /// node keeps the entry until an operator discards it.
+    ///
+    /// The result is normally `configured`. For a stray log that contains records, the result is always nil, because
+    /// Apache Kafka does not delete stray logs either.
     ///
     /// - Parameter configured: The value of `log.set.aside.retention.ms`, or nil for no limit.
     public func retention(configured: Duration?) -> Duration? {

@@ -6,9 +6,10 @@ public enum SetAsideImpact: String, Hashable, Sendable, CaseIterable {
     /// In the other cases of this enum, the `SetAsideEntry` preserves data that was removed from a log. In this case
     /// there is no data to preserve, so the entry only reports the loss.
     case lost
-    /// The removed records count as committed, so the partition may have lost committed data. This case applies if
-    /// there is evidence that the records were committed, or if they may have been discarded by an unclean leader
-    /// election.
+    /// The partition may have lost committed data. The node chooses this case in two situations:
+    ///
+    /// - There is evidence that the removed records were committed.
+    /// - An unclean leader election may have caused the removal of the records.
     case committed
     /// The node cannot prove that the records were uncommitted. This is normal after a leader crashes while it has
     /// unacknowledged writes.

@@ -110,12 +110,12 @@ public final class SegmentRewriteJob: Sendable {
             do throws(LogError) {
                 if case .ready(let group, _) = try outcome.get() {
                     state.isSwapPrepared = true
-                    // Record in the log's manifest file that the old segments are about to be replaced. Otherwise,
-                    // recovery after a crash would mistake the replacement for data loss.
+                    // Record in the log's manifest file that the old segments are about to be replaced. Without this
+                    // entry, recovery after a crash would mistake the replacement for data loss.
                     //
-                    // Skip this step for a repair that only adds lost records back to the log (`group.producers` is
-                    // then non-nil). Such a repair leaves the existing synced bytes unchanged. If the broker crashes
-                    // before the repair finishes, the records are still missing, and recovery must report them.
+                    // A repair that only restores lost records (`group.producers` is non-nil) needs no such entry,
+                    // because it changes no bytes that are already synced. If a crash interrupts that repair, the
+                    // records are still lost, and recovery must report the loss.
                     if group.producers == nil { try manifest.beginSwap(of: group.offsets) }
                     try group.prepareSwap(on: fileSystem)
                 }

@@ -59,9 +59,9 @@ extension PartitionLog {
             try DeletedLogState.read(in: path, on: fileSystem)
         }
         guard state == nil else { return (id, name, state) }
-        // The log's manifest file should contain the offsets that the log had when its topic was deleted
-        // (`DeletedLogState`). These offsets are missing, for example because of a power failure. The topic can still
-        // be undeleted, so keep the log if `partition.metadata` has the same topic ID as the directory's name.
+        // When a topic is deleted, the broker saves the log's offsets (`DeletedLogState`) in the log's manifest file.
+        // This log has no saved offsets, for example because the power failed. The topic can be restored without them.
+        // So keep the log, provided that `partition.metadata` and the directory's name contain the same topic ID.
         do throws(LogError) {
             return try PartitionMetadataFile(in: path, on: fileSystem).read() == id
                 ? (id, name, nil) : nil

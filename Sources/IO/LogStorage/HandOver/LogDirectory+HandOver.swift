@@ -22,8 +22,9 @@ extension LogDirectory {
         var obstacles = known
         for (name, logPath) in try Self.logs(in: path, on: fileSystem) {
             if logPath == path(of: name) {
-                // Apache Kafka must not start on this directory unless the caller has closed every log. A log in an
-                // old, unsupported message format does not have to be closed, because Martlet never changes such a log.
+                // A log that the caller has not closed is not ready for Apache Kafka, so report that log as an
+                // obstacle. The exception is a log in an old, unsupported message format. Martlet never changes such a
+                // log, so it is always ready.
                 guard !closedLogs.contains(name),
                     try !ReadOnlyLog(in: logPath, on: fileSystem).usesLegacyFormat()
                 else { continue }
@@ -37,8 +38,8 @@ extension LogDirectory {
             }
         }
         guard obstacles.isEmpty else { return obstacles }
-        // The loop above may have removed future logs. Make these removals durable first, because removing `kafkaGuard`
-        // allows Apache Kafka to start on this directory.
+        // Removing `kafkaGuard` allows Apache Kafka to start on this directory. Sync the directory first. Otherwise a
+        // future log that the loop above has deleted could reappear after a power loss, and Kafka could use it.
         try syncing { () throws(FileError) in try fileSystem.syncDirectory(path) }
         try kafkaGuard.remove()
         return []

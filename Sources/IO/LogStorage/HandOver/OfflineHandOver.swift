@@ -2,26 +2,28 @@ public import Model
 internal import Ports
 public import Replication
 
-/// The procedure that makes the log directories of a stopped node ready for Apache Kafka (decision 0508). The procedure
-/// recovers the logs as a startup does, and closes them as a clean shutdown does. All methods block on disk I/O.
+/// Prepares the log directories of a stopped node so that Apache Kafka can start on them (decision 0508). All methods
+/// block on disk I/O.
 ///
 /// The procedure has these steps:
 ///
-/// - Create a `KafkaGuard` in each log directory, which keeps Kafka from starting.
+/// - Create a `KafkaGuard` in each log directory. The guard keeps Kafka from starting until the directory is ready.
 /// - Replay the write-ahead journals.
-/// - Complete the interrupted replacements of current logs by future logs.
+/// - Finish the replica moves and log rebuilds that were interrupted while the new copy was replacing the old log.
 /// - Recover and close the logs.
-/// - Write the checkpoint files, empty the journal, and remove the guard.
+/// - Write the checkpoint files, empty the journals, and remove the guards.
 ///
-/// A failure affects only the log directory in which it occurs. The procedure can be repeated after a crash at any
-/// step, and changes nothing in a directory that is already ready. The procedure never writes the clean shutdown
-/// marker, so that the controller can still detect an earlier crash of the node.
+/// A failure affects only the log directory in which it occurs. It is safe to repeat the procedure after a crash at any
+/// step. A directory that is already ready stays unchanged.
+///
+/// The procedure never writes Kafka's clean shutdown marker. If the node was stopped by a crash, the marker would hide
+/// that crash from the controller.
 public struct OfflineHandOver {
     /// The result of preparing one log directory for use by Apache Kafka.
     public enum Outcome: Sendable {
         case alreadyReady
-        /// The directory is now ready for Apache Kafka. `accepted` lists the cases of lost records that the operator
-        /// has chosen to tolerate (see `acceptsLoss`).
+        /// Apache Kafka can now start on the directory. `accepted` lists the data losses that were found in the
+        /// directory and that the operator has accepted (see `acceptsLoss`).
         case ready(restoredLogCount: Int, accepted: [HandOverObstacle])
         /// The directory is not ready for Apache Kafka. The subdirectory that prevents Kafka from starting
         /// (`KafkaGuard`) therefore stays in place. The journal and the checkpoint files are also kept, so that a
@@ -247,11 +249,11 @@ public struct OfflineHandOver {
         }
     }
 
-    /// Moves all stray logs into the set-aside store, which keeps removed records for an operator. A stray log belongs
-    /// to a replica that is not assigned to this broker, but whose deletion was never requested.
+    /// Moves all stray logs into the set-aside store, where an operator can still recover their records. A log is stray
+    /// if its replica is not assigned to this broker, but nobody has requested its deletion.
     ///
-    /// Apache Kafka would open the stray logs, and would take the log directory offline if one had a partly written
-    /// file.
+    /// The move is necessary because Apache Kafka opens stray logs at startup. If a stray log has a partly written
+    /// file, Kafka takes the whole log directory offline.
     private func setAsideStrayLogs(in directory: LogDirectory) throws(LogError) {
         let store = SetAsideStore(in: directory.path, on: directory.fileSystem)
         _ = try onDisk { () throws(FileError) in

@@ -70,11 +70,10 @@ struct SegmentRepairTask: SegmentRewriteTask {
     /// The last batch read from the local segment, which is not written yet. The repair writes it once the next batch
     /// is found not to overlap its offsets.
     private var held: RecordBatchView?
-    /// The sum of the hashes of the batches that the repair has written so far. Each hash covers a batch's base offset
-    /// and leader epoch. The sum includes only the batches in the parts of the segment that have offset gaps.
+    /// A checksum of the base offsets and leader epochs of the batches that the repair has written so far. The checksum
+    /// is the sum of one hash per batch. It covers only the parts of the segment that have offset gaps.
     ///
-    /// The log's manifest file stores the expected hashes for these parts. `finish` adds them up, and fails if the two
-    /// sums differ.
+    /// `finish` computes the expected checksum from the log's manifest file, and fails if the two checksums differ.
     private var sparseDigest: UInt64 = 0
 
     /// - Parameters:
@@ -152,8 +151,9 @@ struct SegmentRepairTask: SegmentRewriteTask {
         return .inProgress(bytes: scanner.position - begin)
     }
 
-    /// Returns the corrupt range that starts at `position`, where the batch boundaries become unreadable. The range
-    /// ends at the next valid batch that recovery has found, or else at the end of the segment.
+    /// Returns the corrupt range for the case that the bytes from `position` on cannot be parsed as batches. If log
+    /// recovery has found a valid batch after these bytes, the range ends at that batch. Otherwise, the range ends at
+    /// the end of the segment.
     private func unreadableRange(at position: Int) -> CorruptRange {
         let known = source.damage.first {
             $0.bytes.contains(position) && $0.end.position < source.size
@@ -228,8 +228,8 @@ struct SegmentRepairTask: SegmentRewriteTask {
             self.held = nil
             return nil
         }
-        // The log's manifest file may state that this part of the segment has no offset gaps. Each batch must then
-        // start exactly where the previous batch ends, so a higher base offset is corrupt.
+        // Check whether corruption has increased the batch's base offset. If the log's manifest file says that this
+        // part of the segment has no offset gaps, the batch must start exactly where the previous batch ends.
         let isRaised =
             source.spans.span(at: scanner.position)?.epoch != nil
             && header.baseOffset > held?.nextOffset ?? expected

@@ -2,17 +2,20 @@ internal import Journaling
 public import Model
 public import Ports
 
-/// Replays the journal of one log directory, and determines which logs may still lack acknowledged records (decision
-/// 0346). The broker, `martlet storage replay-journal` and `martlet migrate check` share this type. All methods block
-/// on disk I/O.
+/// Replays the journal of one log directory. The journal is a file that has a copy of the recent small writes to the
+/// directory's logs. This type also determines which logs might be missing acknowledged records even after the replay
+/// (decision 0346).
+///
+/// The broker, `martlet storage replay-journal` and `martlet migrate check` all use this type. All methods block on
+/// disk I/O.
 public struct JournalRecovery: Sendable {
     private let replay: JournalReplay
     private let fileSystem: any FileSystem
     /// The logs that have *stranded* journal entries. The replay could not write these entries to their log, and the
     /// entries may be the only copy of acknowledged records.
     private var strandedLogs: [JournalReplay.UnmatchedLog] = []
-    /// For each log in `strandedLogs`, the end offset of the batches that the journal replay could not write to that
-    /// log. The key is the path of the log.
+    /// The logs to which the journal replay could not write all batches. The key is the path of the log, and the value
+    /// is the end offset of the unwritten batches.
     private var strandedEnds: [String: Offset] = [:]
     /// The logs to which the journal replay has written batches although they have no manifest file.
     private var continuedLogs: [(partition: TopicPartition, log: LastSegmentReplay)] = []
@@ -61,11 +64,10 @@ public struct JournalRecovery: Sendable {
                 // Skip the journal entries if the log already has their records, or if the entries belong to an earlier
                 // topic with the same name.
                 //
-                // If the log's directory has no topic ID, the checkpoint files decide which topic the entries belong
-                // to:
-                // - If these files show that the partition had records, assume that the entries belong to this log.
-                // - Otherwise, assume that they belong to an earlier topic. A log always syncs its topic ID before it
-                //   writes its first journal entry.
+                // A log syncs its topic ID before it writes its first journal entry. If the log's directory has no
+                // topic ID, the entries are therefore assumed to belong to an earlier topic. The exception is a
+                // partition that had records according to the checkpoint files. Its entries are assumed to belong to
+                // this log.
                 guard recoveryPoints[name] ?? .zero < end,
                     try topicID(ofLogAt: path).map({ $0 == log.source.topicID }) ?? isCheckpointed,
                     try !ReadOnlyLog(in: path, on: fileSystem).reaches(end)
@@ -123,8 +125,8 @@ public struct JournalRecovery: Sendable {
         }
     }
 
-    /// True if the journal exists and is undamaged. Otherwise, each log that has used this journal may lack
-    /// acknowledged records. A log's manifest file shows which journal the log has used.
+    /// True if the log directory's journal was replayed completely. False if the journal is missing or damaged. In that
+    /// case, the logs that wrote to this journal might have lost acknowledged records.
     public var isReplayed: Bool { !replay.isMissing && !replay.isDamaged }
 
     /// The partitions whose segment files lacked batches that the replay has restored from the journal.

@@ -3,8 +3,8 @@ internal import Journaling
 internal import Model
 internal import Ports
 
-/// The replay of journal entries into a log that has lost its manifest (decision 0509). After `kill -9`, these entries
-/// may be the only copy of the log's newest records.
+/// Restores a log's newest records from the journal if the log has lost its manifest file (decision 0509). The journal
+/// is the log directory's write-ahead file. After `kill -9`, it may have the only copy of these records.
 ///
 /// Without the manifest, nothing proves that the entries belong to this log. The replay therefore changes no existing
 /// byte, and appends an entry only if that entry continues the log's last segment exactly.

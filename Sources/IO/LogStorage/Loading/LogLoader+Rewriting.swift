@@ -3,13 +3,12 @@ internal import Model
 internal import Ports
 internal import Records
 
-// After a restart, a sync alone does not make the bytes that the previous process wrote durable
+// Log recovery rewrites all bytes that are not known to be synced, and the log's first flush then syncs these bytes
 // (docs/design/storage.md).
 //
-// A sync of the previous process may have failed. In that case, Linux keeps the unwritten pages in the page cache and
-// marks them clean. The new process can read these pages, but its own syncs succeed without writing them. Recovery
-// cannot detect this situation, so it writes all bytes again that are not known to be synced. The log's first flush
-// then syncs these bytes.
+// A sync without the rewrite would not be enough. Suppose that a sync failed before the broker restarted. Linux keeps
+// the unwritten pages in the page cache, but marks them clean. After the restart, the broker can read these pages, and
+// a new sync succeeds without writing them to disk. Recovery cannot detect that this has happened.
 
 /// Rewrites the valid batches that log recovery has found and that may not be on disk yet. Each batch is written to its
 /// existing position in the segment file, so that the next sync makes the batch durable.
@@ -78,8 +77,8 @@ extension LogLoader {
                 names.append(SegmentFileName(base, .producerSnapshot).description)
             }
             guard item.task.nextSegment != nil else { continue }
-            // The two index files need no sync here. The loader later seals this segment again, which adds both files
-            // to the log's first flush.
+            // Do not schedule a sync of the two index files here. A later step of loading makes this segment read-only,
+            // and that step schedules the sync of both files.
             try rewrite(SegmentFileName(base, .offsetIndex).description)
             try rewrite(SegmentFileName(base, .timeIndex).description)
         }

@@ -23,7 +23,7 @@ extension LogLoader {
 
     /// Truncates the log at `point`, which is in the active segment, and removes the `later` segments.
     ///
-    /// - Parameter committedEnd: The offset below which the removed records are known to have been committed.
+    /// - Parameter committedEnd: All records below this offset are known to be committed.
     func cutLog(
         at point: LogPoint, removing later: [Segment], isLoss: Bool, committedEnd: Offset
     ) throws(LogError) {
@@ -45,21 +45,21 @@ extension LogLoader {
         let offsets = end.flatMap { $0 > point.offset ? point.offset..<$0 : nil }
         let reason: RemovalReason = isLoss ? .corruption : .tornWrite(hasValidBatches: end != nil)
         if !removed.isEmpty || !moved.isEmpty, decideRemoval(of: offsets, reason) {
-            // Keep the removed data for an operator: save the truncated bytes in a new file, and move the later
-            // segments into the same directory.
+            // Keep the removed data in a separate directory, where an operator can examine it. The bytes that are
+            // truncated from this segment go into a new file in that directory. The later segments are moved there
+            // whole.
             //
-            // Each of these files is named after its first offset. For the new file, that is normally the truncation
-            // offset (`point.offset`). After corruption, however, the truncation offset can equal the base offset of a
-            // moved segment. To avoid a name collision, keep the new file's offset (`first`) below the base offsets of
-            // the moved segments.
+            // Each file is named after an offset, and the names must be distinct. The new file normally uses the
+            // truncation offset (`point.offset`). In a corrupt log, a moved segment can have that same offset as its
+            // name. The new file then uses a lower offset.
             let first = max(
                 point.segment,
                 min(point.offset, moved.first.map { $0.baseOffset - 1 } ?? point.offset))
             let tail = log.tail(
                 first..<max(first, end ?? first), copying: removed, of: segment, moving: moved)
-            // If the policy is `DamagePolicy.keep`, do not report the truncated records as lost yet, because this
-            // replica can fetch them again from the leader. The loss is reported later if this replica becomes the
-            // leader before it has fetched the records.
+            // Decide whether to report the truncated records as a loss of committed data. With the policy `.keep`, do
+            // not report a loss now, because this replica can fetch the records again from the leader. If this replica
+            // becomes the leader before it has fetched the records, it reports the loss at that time.
             let wasCommitted = policy != .keep && (isLoss || point.offset < committedEnd)
             let destination = try setAside(tail, wasCommitted ? .committed : .possiblyCommitted)
             for segment in moved.reversed() { try log.moveLogFile(of: segment, to: destination) }
@@ -217,8 +217,9 @@ extension LogLoader {
         }
     }
 
-    /// Durably creates an entry for the records that recovery removes (`tail`) in the set-aside store, which keeps
-    /// removed data for an operator. Returns the directory for the entry's segment files.
+    /// Saves the records in `tail`, which recovery is about to remove from the log, so that an operator can still
+    /// export them. The records are saved durably as a new entry in the `SetAsideStore`. Returns the directory for that
+    /// entry's segment files.
     @discardableResult
     private func setAside(_ tail: LogTail?, _ impact: SetAsideImpact) throws(LogError) -> String? {
         guard let tail, let salvage else { return nil }

@@ -32,10 +32,10 @@ extension LogLoader {
             return try log.truncateFully(andStartAt: log.logStartOffset, now: now)
         }
         try restoreOffsets(evidence, recoveryPoint: recoveryPoint)
-        // A transaction index is normally checked against its checksum in the log's manifest file. Decide what to do
-        // with an index that has no such checksum. If the log has a manifest or has lost it, verify the index by
-        // reading the log. Otherwise, the log comes from Apache Kafka, which writes no manifests. Trust the indexes in
-        // that case, so that startup need not read the whole log.
+        // Decide whether to verify the transaction indexes that have no checksum in the log's manifest file:
+        // - If the manifest exists, or is known to be lost or damaged, verify these indexes by reading the log.
+        // - If the log has never had a manifest, Apache Kafka wrote the log. Trust the indexes, so that startup does
+        //   not have to read the whole log.
         let verifiesUnclaimedIndexes =
             evidence.manifest != nil || log.recoveryReport.manifestDamage != nil
         try restoreProducers(
@@ -62,9 +62,13 @@ extension LogLoader {
         }
     }
 
-    /// Restores the log's leader epochs from the leader epoch checkpoint file, and returns the epochs that the file
-    /// contained. The epochs from the offset `tailStart` on are rebuilt from the segments. All epochs are rebuilt if
-    /// the file is missing or corrupt, or if the file contradicts the manifest or the batches.
+    /// Restores the log's leader epochs. The epochs below the offset `tailStart` come from the leader epoch checkpoint
+    /// file, and the later epochs come from the segments.
+    ///
+    /// This method reads all epochs from the segments if the checkpoint file is missing or corrupt. It does the same if
+    /// the checkpoint file contradicts the log's batches or the log's manifest file.
+    ///
+    /// - Returns: The epochs that the checkpoint file contained.
     private func restoreEpochs(from tailStart: Offset?, recoveryPoint: Offset) throws(LogError)
         -> LeaderEpochCache
     {
@@ -207,12 +211,12 @@ extension LogLoader {
     }
 
     /// Lowers the recovery point to the first corrupt batch, so that the next startup finds the corruption again. The
-    /// broker does not store which batches are corrupt. If it restarted before the batch is repaired, it would
-    /// otherwise consider the log intact and join the ISR.
+    /// broker does not store which batches are corrupt. Without this step, a broker that restarts before the repair
+    /// would consider the log intact and join the ISR.
     ///
-    /// The recovery point is never lowered into a segment that ends below it. Such a segment may be compacted, and
-    /// compacted segments are only allowed below the recovery point. Apache Kafka does not verify these segments at
-    /// startup either.
+    /// This method ignores the segments that lie entirely below the current recovery point. Compaction may have
+    /// rewritten these segments, and a compacted segment must stay below the recovery point. Apache Kafka does not
+    /// verify these segments at startup either.
     private func lowerRecoveryPointToCorruption() {
         guard policy == .keep else { return }
         let corruption = local.segments.lazy.filter { $0.nextOffset >= log.recoveryPoint }
@@ -228,12 +232,12 @@ extension LogLoader {
         guard log.configuration.tracksProducers else { return }
         let findings = Dictionary(
             uniqueKeysWithValues: examined.map { ($0.segment.baseOffset, $0) })
-        // Restore the producer state by replaying the batches from `replayStart` on. That offset is above all ranges
-        // whose records may be missing.
+        // The producer state is restored by replaying the batches from `replayStart` on. `replayStart` lies after every
+        // missing segment and every unconfirmed offset gap.
         //
-        // Recovery has removed the transaction index entries of all batches that it scanned. The replay adds these
-        // entries back, but only from `replayStart` on. So first rebuild the transaction index of each segment in which
-        // the scan began below `replayStart`.
+        // Earlier, log recovery scanned some batches and removed their transaction index entries. The replay restores
+        // only the entries from `replayStart` on. If the scan of a segment began below `replayStart`, rebuild that
+        // segment's transaction index before the replay.
         let replayStart = max(
             tailStart, local.segments.last(where: \.isMissing)?.nextOffset ?? .zero,
             log.unconfirmedGaps.last?.upperBound ?? .zero)
@@ -287,9 +291,9 @@ extension LogLoader {
                 local.spansChanged()
             }
         }
-        // The manifest's `lastSyncedSegment` can refer to a segment that is newer than the active segment, if the file
-        // of that newer segment was never created. A journal replay would then ignore the entries for the active
-        // segment. To prevent that, lower `lastSyncedSegment` to the base offset of the active segment.
+        // A journal replay skips all segments before `lastSyncedSegment`, but it must not skip the active segment.
+        // `lastSyncedSegment` can name a later segment whose file was never created. In that case, lower the value to
+        // the base offset of the active segment.
         let isAhead = local.manifest.head.lastSyncedSegment > log.active.baseOffset
         if isAhead { local.manifest.edit { $0.lastSyncedSegment = log.active.baseOffset } }
         try local.storeManifestIfPossible(by: isAhead ? .nextFlush : .nextCheckpoint)

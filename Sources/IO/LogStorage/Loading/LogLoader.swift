@@ -3,15 +3,16 @@ internal import Ports
 internal import ProducerState
 internal import Records
 
-/// The procedure that opens an existing log (Kafka's `LogLoader`).
+/// The procedure that opens an existing log (Kafka's `LogLoader`). It has these steps:
 ///
-///     read the manifest ─▶ finish interrupted operations ─▶ examine the segments ─▶ plan ─▶ execute the plan
-///         ─▶ restore the offsets, the leader epochs and the producer state
+/// 1. Read the manifest, and finish interrupted operations.
+/// 2. Examine the segments.
+/// 3. Ask the `RecoveryPlanner` which batches the log keeps. No batch is removed before this step.
+/// 4. Remove the other batches. The `RemovalPolicy` decides which of the removed bytes are saved for an operator.
+/// 5. Restore the offsets, the leader epochs and the producer state.
 ///
-/// The `RecoveryPlanner` decides which batches the log keeps, and no batch is removed before the planner has returned
-/// its plan. If a batch is corrupt and no other replica can supply an intact copy, the loader corrects or replaces the
-/// batch itself, and the log is then loaded again. The `RemovalPolicy` decides which of the removed bytes are saved for
-/// an operator.
+/// If a batch is corrupt and no other replica has an intact copy, the loader can repair the batch's header, or write a
+/// placeholder batch in its place. The procedure then starts again.
 struct LogLoader {
     let log: PartitionLog
     let history: LogCheckpointState
@@ -40,9 +41,10 @@ struct LogLoader {
 
     /// Loads the log from the files with these `names`.
     ///
-    /// - Returns: Nil if the log is loaded. If the loader has corrected batches or removed segments, the caller must
-    ///   load the log again into a new `PartitionLog`. The result is then the offset from which that next load must
-    ///   verify all batches (`rescanOffset`).
+    /// If the loader corrects batches or removes segments, the caller must repeat the load with a new `PartitionLog`.
+    ///
+    /// - Returns: The offset from which the repeated load must verify all batches (`rescanOffset`), or nil if the load
+    ///   is complete and need not be repeated.
     func load(_ names: [String]) throws(LogError) -> Offset? {
         let contents = try local.manifest.load(
             syncingBy: history.wasCleanShutdown ? .nextCheckpoint : .nextFlush)
@@ -50,8 +52,9 @@ struct LogLoader {
         let isManifestLost = contents.manifest == nil && hadManifest(names)
         if isManifestLost {
             log.recoveryReport.manifestDamage = contents.damage ?? "the file is missing or empty"
-            // The lost manifest recorded whether other replicas exist. Assume that they do, so that recovery leaves
-            // corrupt batches for a repair from another replica instead of correcting them itself.
+            // Without the manifest, it is unknown whether the partition has other replicas. Assume that it does.
+            // Recovery then does not try to correct corrupt batches itself, and leaves them to be repaired from another
+            // replica.
             local.manifest.edit { $0.hasOtherReplicas = true }
         }
         let files = try removeLeftoverFiles(names)
@@ -89,8 +92,8 @@ struct LogLoader {
     private func hadManifest(_ names: [String]) -> Bool {
         guard history.expectsManifest, names.contains(where: { SegmentFileName($0)?.kind == .log })
         else { return false }
-        // A power failure before the log's first flush can leave a manifest file without a valid header. An invalid
-        // manifest file therefore counts as a lost manifest only if the log has been flushed.
+        // A missing manifest file always counts as evidence. A file that exists but is invalid counts only if the log
+        // has been flushed, because a power failure before the first flush can also leave an invalid file.
         let wasFlushed = max(history.recoveryPoint, salvage?.highWatermark ?? .zero) > .zero
         return wasFlushed || !names.contains(ManifestFile.name)
     }

@@ -184,13 +184,13 @@ struct LogScanner {
         return try assessInvalidBytes(claim)
     }
 
-    /// Returns a `Fault` that marks the bytes from the scanner's current position up to `position` as corrupt. Returns
-    /// nil if this range would end outside the segment or beyond the end of `claim`.
+    /// Returns a `Fault` that marks a range of the segment as corrupt. The range starts where the scanner currently is.
+    /// Returns nil if the range would end outside the segment, or after the batches that `claim` describes.
     ///
     /// - Parameter position: The byte position at which the corrupt range ends.
     /// - Parameter offset: The log offset at which the corrupt range ends.
-    /// - Parameter claim: The entry of the log's manifest file that covers the scanner's current position, or nil if
-    ///   there is no such entry. The entry describes a range of batches that were synced to disk.
+    /// - Parameter claim: The entry of the log's manifest file that covers the start of the range, or nil if there is
+    ///   no such entry. An entry describes a run of batches that were synced to disk.
     private func damage(upTo position: Int, _ offset: Offset, _ claim: LocatedSpan?) -> Fault? {
         guard offset > point.offset, isWithinSegment(offset),
             position <= claim?.end.position ?? position,
@@ -279,11 +279,11 @@ struct LogScanner {
         return .remainder(isTorn ? .tornWrite : .corrupt)
     }
 
-    /// Returns the end offset of the corrupt batch at the current position. Returns nil if that batch does not extend
-    /// exactly to the end of the file, or if its end offset is unknown.
+    /// Returns the offset that follows the corrupt batch at which the scan has stopped. Returns nil if the batch does
+    /// not end exactly at the end of the file, or if the offset cannot be determined.
     ///
-    /// In a sealed segment, the end offset is the base offset of the next segment. In the active segment, the end
-    /// offset comes from the batch's header.
+    /// For a sealed segment, the result is the base offset of the next segment. For the active segment, the result is
+    /// derived from the batch's header.
     private func endOfLastBatch(_ repair: BatchHeaderRepair, _ patch: BatchHeaderRepair.Patch?)
         throws(LogError) -> Offset?
     {
@@ -326,10 +326,11 @@ struct LogScanner {
         return try isZeroed(firstPart)
     }
 
-    /// Returns true if a disk sector between the start of the invalid batch and `end` contains only zeros.
+    /// Returns true if the file has a disk sector that contains only zeros between the start of the current batch and
+    /// the position `end`.
     ///
-    /// If the batch starts in the middle of a sector, this method checks only the part of that sector that belongs to
-    /// the batch. If that part is too short to include the batch's whole length field, the method skips the sector.
+    /// The batch usually starts in the middle of a sector. In that first sector, only the batch's own bytes are
+    /// checked. The first sector is skipped entirely if it ends before the end of the batch's length field.
     private func hasZeroedSector(upTo end: Int) throws(LogError) -> Bool {
         var part = point.position..<Self.sectorEnd(after: point.position)
         while part.upperBound <= end {
@@ -342,10 +343,12 @@ struct LogScanner {
     /// Returns true if a power failure can explain why the batch is invalid. There are two signs of a power failure:
     ///
     /// - The file ends within the batch.
-    /// - The bytes up to `end` include part of a sector that reads as zeros, as an unwritten sector does.
+    /// - Between the batch's start and `end`, a disk sector or a part of a sector reads as zeros, as if it was never
+    ///   written.
     ///
-    /// A zeroed sector counts as a power failure even if flipping a single bit would make the batch's CRC match. Such a
-    /// match can be a coincidence: in a batch of one megabyte, it occurs for about one in 500 zeroed sectors.
+    /// Another possible cause is a single flipped bit, which the scanner can find by using the batch's CRC. The method
+    /// checks for fully zeroed sectors first, because the CRC can point to a flipped bit by coincidence. In a batch of
+    /// one megabyte, this happens for about one in 500 zeroed sectors.
     private func isTornWrite(
         _ repair: BatchHeaderRepair, _ patch: BatchHeaderRepair.Patch?, upTo end: Int
     ) throws(LogError) -> Bool {

@@ -6,8 +6,8 @@ public struct SalvagePolicy {
     let store: SetAsideStore
     let highWatermark: Offset
     let repairsSegments: Bool
-    /// True if an operator accepts the loss of all corrupt batches. Recovery then reads the whole log. If recovery
-    /// cannot correct a corrupt batch, it replaces that batch with an empty batch.
+    /// True if an operator has agreed to lose the records in corrupt batches. If true, log recovery checks the whole
+    /// log, and replaces each corrupt batch that it cannot repair with an empty batch.
     public var acceptsLoss = false
     /// Called before recovery removes records from the log, with the `RemovalPolicy`'s decision on whether a copy of
     /// these records is kept.

@@ -40,8 +40,10 @@ public struct FlushRequest: Sendable {
     /// True if `writeTail` has batches to write.
     public var hasTail: Bool { tail?.isWritten == false }
 
-    /// Writes the log's in-memory batches (its tail) on the calling thread. If this method throws, the request must not
-    /// be completed, and the log keeps its tail. Blocks on disk I/O.
+    /// Writes the log's in-memory batches to the segment file. Blocks the calling thread on disk I/O.
+    ///
+    /// If this method throws, the batches stay in memory, and the caller must not pass this request to
+    /// `PartitionLog.flushCompleted`.
     public func writeTail() throws(FileError) {
         if let tail { try tail.writer.write(tail.tail) }
     }
@@ -66,8 +68,8 @@ struct JournalProgress {
     }
 
     var current = Counts()
-    /// The values that the counters in `current` had when the latest completed flush was requested. That flush has
-    /// synced all changes that these values count.
+    /// How many of the changes counted in `current` have been synced. Each flush request takes a snapshot of `current`.
+    /// When the flush completes, `synced` advances to that snapshot.
     private(set) var synced = Counts()
     /// The position in the log up to which the journal has made the batches durable. The value is nil if the journal
     /// has made no batch durable since the log's last truncation.
@@ -98,11 +100,14 @@ struct FlushState {
     /// Counts file creations, renames and removals in the log's directory. `directorySynced` counts the durable ones.
     var directoryChanges = 0
     var directorySynced = 0
-    /// The recent changes of the log start offset that is stored in the manifest file. `write` is the sequence number
-    /// of the file write that stores the change. `previous` is the log start offset before the change.
+    /// The changes of the log start offset that have been written to the log's manifest file, but might not be synced
+    /// yet.
+    ///
+    /// - `write`: The sequence number of the file write that contains the change.
+    /// - `previous`: The log start offset before the change.
     var logStartChanges: [(write: UInt64, previous: Offset)] = []
-    /// The error of a manifest write that failed in a non-throwing method. The error is kept here so that the log's
-    /// next checkpoint can throw it.
+    /// The error from a failed write of the log's manifest file. A method that cannot throw stores the error here, and
+    /// `prepareCheckpoint` throws it later.
     var manifestFailure: LogError?
     /// The number of changes to the partition directory's entry in its parent directory. `parentSynced` is the number
     /// that have been synced.
@@ -145,8 +150,8 @@ struct FlushState {
         waitingForCheckpoint.removeAll { file in request.files.contains { $0 === file } }
     }
 
-    /// Caps the stored offsets at `end` after the log was truncated to `end`. This affects the end offset of each
-    /// unsynced file and the end offset of the last transaction marker.
+    /// Updates this state after the log was truncated to `end`. Lowers `lastMarkerEnd` and the end offsets of the files
+    /// in `waiting` to `end`, if they are higher.
     mutating func capEndOffsets(to end: Offset) {
         lastMarkerEnd = min(lastMarkerEnd, end)
         waiting = waiting.map { (min($0.end, end), $0.file) }

@@ -17,8 +17,9 @@ public struct LogRecoveryReport: Hashable, Sendable {
     public var setAside: [SetAsideEntry] = []
     /// The number of segments that were removed because they followed a truncation point or an offset gap.
     public var segmentsRemoved = 0
-    /// A description of the damage in the manifest file, or nil if the file was intact. If a damaged manifest no longer
-    /// describes some segments, recovery accepts these segments as they are.
+    /// A description of the damage in the log's manifest file, or nil if the file was intact. The damage can destroy
+    /// the manifest's entries for some segments. Recovery then accepts these segments without comparing them with the
+    /// manifest.
     public var manifestDamage: String?
     /// The kinds of decisions that the `RecoveryPlanner` has made for this log. An example is the decision to accept
     /// the existing segments although the log has no manifest file.

@@ -131,8 +131,8 @@ extension PartitionLog {
 
     /// Writes the batches in `bytes`, described by `headers`, with one write per segment.
     ///
-    /// - Parameter endAfterGap: The end offset of the last batch that has missing offsets, either inside the batch or
-    ///   directly before it. Nil if no offsets are missing.
+    /// - Parameter endAfterGap: Nil if the batches have no offset gaps. Otherwise, the end offset of the batch that
+    ///   contains or directly follows the last gap.
     private func write(
         _ bytes: SharedBytes, _ headers: [RecordBatchHeader], endAfterGap: Offset? = nil,
         now: Timestamp
@@ -147,9 +147,10 @@ extension PartitionLog {
                 try write(bytes[written..<written + runBytes], headers[run])
                 written += runBytes
                 try roll(before: header, now: now)
-                // Mark the offset gap as valid in the log's manifest again, because the roll may have removed that
-                // mark. A roll can flush the log, and the first flush after a truncation removes the marks for all gaps
-                // beyond the log end offset.
+                // Before this write, the offset gap in these batches was recorded in the log's manifest file, so that
+                // recovery does not treat the gap as damage. Record the gap again, because the segment roll may have
+                // flushed the log. If that was the first flush after a truncation, the flush has removed all gaps
+                // beyond the log end offset from the manifest.
                 if let endAfterGap { try permitGap(beforeBatchEndingAt: endAfterGap) }
                 run = index..<index
                 runBytes = 0

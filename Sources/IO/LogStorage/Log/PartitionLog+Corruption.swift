@@ -4,10 +4,12 @@ internal import ProducerState
 
 /// Corruption handling in `PartitionLog`: selecting segments to verify and starting repairs.
 extension PartitionLog {
-    /// Returns an integrity scan for the first non-empty segment that starts at or above `offset`.
+    /// Returns an integrity scan for the first non-empty segment that starts at or above `offset`, or nil if that
+    /// segment cannot be scanned yet.
     ///
-    /// Returns nil if that segment extends beyond `bound`, beyond the recovery point in the checkpoint file, or beyond
-    /// the durable offset. As an exception, a sealed segment that is known to be damaged or missing always gets a scan.
+    /// A segment can be scanned if it ends at or below all of these offsets: `bound`, the checkpointed recovery point,
+    /// and the offset up to which the log is durable. These limits do not apply to an inactive segment that is known to
+    /// be damaged or missing.
     public func scan(from offset: Offset, below bound: Offset) -> SegmentIntegrityScan? {
         let limit = min(bound, minCheckpointedRecoveryPoint, durableOffset)
         let segment = segments.first {
@@ -36,9 +38,11 @@ extension PartitionLog {
     /// Returns true if the scanned segment is still part of the log and unchanged.
     public func containsSegment(_ scan: SegmentIntegrityScan) -> Bool { segment(of: scan) != nil }
 
-    /// Records that `scan` has found no corruption in its segment. If the manifest lists batches of that segment as
-    /// unverified, this method replaces the manifest's entries for the segment with the entries that the scan has
-    /// computed.
+    /// Records that `scan` has found no corruption in its segment.
+    ///
+    /// The log's manifest file marks the batches that this broker has never checked, such as batches that Apache Kafka
+    /// wrote. If the segment has such batches, this method replaces the manifest's description of the segment with the
+    /// description that the scan has computed.
     public func segmentVerified(_ scan: SegmentIntegrityScan) throws(LogError) {
         guard !isClosed, let segment = segment(of: scan), segment.spans.hasUnverified,
             segment.damage.isEmpty, segment.baseOffset < local.syncedSpan.end.segment
@@ -92,11 +96,10 @@ extension PartitionLog {
 
     /// Starts a repair of the log's segments. Blocks briefly on disk I/O.
     ///
-    /// The method first flushes the log and writes the log's manifest file. This establishes two preconditions of the
-    /// repair:
-    /// - If the log has lost records, the manifest file lists all of the lost ranges.
-    /// - The manifest file shows that the log is synced up to its end. An older synced position could point into a
-    ///   segment that the repair replaces.
+    /// Before the repair starts, the method flushes the log and writes the log's manifest file, for two reasons:
+    /// - The manifest file must list all offset ranges that the log has lost.
+    /// - The manifest file stores the position up to which the log is synced, and this position must be the log's end.
+    ///   An earlier position could lie inside a segment that the repair replaces.
     func beginJob(_ task: any SegmentRewriteTask) throws(LogError) -> SegmentRewriteJob {
         try complete(prepareFlush())
         try local.storeManifest(by: .now)

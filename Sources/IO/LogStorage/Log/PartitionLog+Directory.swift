@@ -23,8 +23,9 @@ extension PartitionLog {
             flushState.isTopicIDUnsynced = true
             flushState.directoryChanges += 1
         }
-        // For the KRaft metadata log, sync the manifest file at once. A power failure can lose unsynced batches. If the
-        // manifest were lost too, recovery would treat the loss of these batches as corruption.
+        // For the KRaft metadata log, sync the manifest file at once. The manifest records which batches have been
+        // synced. After a power failure, recovery needs that information to tell the harmless loss of unsynced batches
+        // from corruption.
         try local.storeManifest(by: partition == .metadata ? .now : .nextFlush)
         state = .present(hasMetadata: true)
     }

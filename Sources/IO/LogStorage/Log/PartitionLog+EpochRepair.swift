@@ -13,13 +13,13 @@ extension PartitionLog {
     /// The maximum number of batches whose epochs are repaired.
     private static let repairedEpochsMax = 64
 
-    /// Repairs the last batches of the log if their leader epochs are higher than `current` and may be corrupt. A
-    /// leader would reject every fetch of a replica with such epochs. The method overwrites them with the log's latest
-    /// epoch that is at most `current`. Returns true if it has changed a batch.
+    /// Lowers the leader epochs of the log's last batches if these epochs are higher than `current` and may be corrupt.
+    /// Without this repair, the leader would reject every fetch from this replica. The batches get the log's latest
+    /// epoch that is at most `current`. Returns true if a batch was changed.
     ///
-    /// After the repair, the epochs may no longer reveal that this log has diverged from another replica. If other
-    /// replicas exist, the method therefore first marks the batches as unreliable. A follower with unreliable batches
-    /// copies its log from the leader again.
+    /// Changing the epochs can hide that this log has diverged from the leader's log. If the partition has other
+    /// replicas, this method therefore first marks the batches as unreliable. That mark makes a follower copy its log
+    /// from the leader again.
     ///
     /// - Parameter current: The partition's leader epoch in the cluster metadata.
     /// - Parameter isPermitted: Receives the offsets of the batches before they change. Returns false to prevent the

@@ -62,9 +62,8 @@ extension PartitionLog {
                 paths: areEpochsSaved ? [] : [try writeEpochs(isDurable: false)]))
     }
 
-    /// True if the log has changed since its recovery point was last checkpointed, or still has files to sync. If the
-    /// value is false, `prepareCheckpoint` only checks whether the manifest file needs an update, and usually returns
-    /// nil.
+    /// True if the log has changed since its recovery point was last checkpointed, or if the log still has files to
+    /// sync.
     public var needsCheckpoint: Bool { isOnDisk && hasUnsaved }
 
     func addingTail(to request: FlushRequest) -> FlushRequest {
@@ -106,8 +105,9 @@ extension PartitionLog {
         return true
     }
 
-    /// Runs a manifest write for a caller that cannot throw. If the write fails, the error is stored, and the next
-    /// checkpoint throws it. That delay is safe because the log's records do not depend on the write.
+    /// Calls `write`, which updates the log's manifest file (the list of the log's expected segments and batches). If
+    /// `write` fails, this method stores the error, and `prepareCheckpoint` throws the error later. Reporting the error
+    /// late is safe, because the log's records do not depend on this update.
     private func deferringFailure(_ write: () throws(LogError) -> Void) {
         do throws(LogError) {
             try write()
@@ -120,9 +120,9 @@ extension PartitionLog {
 
     /// Prepares the deletion of the segments before `next`. Returns the paths that must be synced before the deletion.
     ///
-    /// If `next` is not on disk yet, the deletion would leave no files from which a restart could restore the log's end
-    /// offset and producer state. In that case, this method creates the log's files. It also writes the leader epoch
-    /// checkpoint, which a restart needs if the log has no records left.
+    /// The segment `next` may exist only in memory. This method then creates the log's files, because a restart needs
+    /// them to restore the log end offset and the producer state. It also writes the leader epoch checkpoint, which a
+    /// restart needs if the log has no records left.
     func prepareRemoval(before next: Segment) throws(LogError) -> [SyncPath] {
         guard !next.isOnDisk else { return [] }
         try createFiles()
@@ -181,15 +181,16 @@ extension PartitionLog {
         return try prepareCheckpoint()
     }
 
-    /// True if a producer snapshot must exist at the log end offset when the log is closed.
+    /// True if closing the log must ensure that a producer snapshot exists at the log end offset.
     ///
-    /// If the active segment is empty, the last segment roll has already written this snapshot. The value can still be
-    /// true, because a power failure or log recovery may have removed the snapshot file.
+    /// This can be necessary even if the active segment is empty. The last segment roll wrote a snapshot at that
+    /// offset, but a power failure or log recovery may have removed the file since then.
     private var needsSnapshotAtClose: Bool {
         if active.size > 0 { return true }
-        // The active segment is empty, so the snapshot would be at that segment's base offset, and must reflect all
-        // earlier records. This requires that no records are missing, and that the producer state is at the log end
-        // offset. The state can be behind if the log rolled to a higher offset and the next append failed.
+        // The active segment is empty, so the producer snapshot would be at that segment's base offset. Such a snapshot
+        // must reflect all earlier records. Write it only if the log lacks no records and the producer state has
+        // reached the log end offset. The producer state can be behind if the log rolled to a higher offset and the
+        // next append failed.
         return size > 0 && health.missingRanges.isEmpty && !needsGapConfirmation
             && producers?.mapEndOffset == logEndOffset
     }

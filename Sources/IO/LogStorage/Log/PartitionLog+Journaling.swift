@@ -115,12 +115,12 @@ extension PartitionLog {
     /// True if the journal may have the only durable copy of some batches.
     public var hasUnsyncedCommits: Bool { flushState.journal.hasUnsyncedCommits }
 
-    /// Returns a flush request that syncs the batches whose only durable copy is in the journal. After that flush, the
-    /// journal may discard the entries that it currently has for this log. The flush works even if the log's directory
-    /// was renamed.
+    /// Returns a request to sync this log's segment files, so that the journal can discard its current entries for this
+    /// log. Until that sync, the journal may have the only durable copy of some batches. The request works even if the
+    /// log's directory was renamed.
     ///
-    /// Returns nil if no flush is needed. Also returns nil if the log is closed and no longer has open handles for its
-    /// unsynced files.
+    /// Returns nil if no batch depends on the journal. Also returns nil if the log is closed and has no open handles
+    /// for its unsynced files.
     public func prepareWriteBack() -> FlushRequest? {
         guard hasUnsyncedCommits else { return nil }
         guard isClosed else {
@@ -148,12 +148,12 @@ extension PartitionLog {
         flushState.journal.durablePoint = nil
     }
 
-    /// An operation that updates the log's manifest file after a flush, or nil if the log is closed or has no directory
-    /// yet.
+    /// The pending write that records a completed flush in the log's manifest file. The value is nil if the log is
+    /// closed or has no directory yet.
     ///
-    /// If the flush request had `defersManifestWrite` set, the caller must run this operation after the flush, and must
-    /// then sync the manifest file. Without that sync, the unsynced manifest files of all logs would accumulate, and
-    /// the kernel would write them to disk in one burst.
+    /// After a flush whose request had `defersManifestWrite` set, the caller must perform this write and then sync the
+    /// manifest file. If callers skipped the sync, the kernel would later write back the manifest files of all logs in
+    /// one burst of disk I/O.
     public var manifestUpdate: ManifestUpdate? {
         isOnDisk ? ManifestUpdate(manifest: local.manifest, directory: directory) : nil
     }
@@ -164,10 +164,10 @@ public struct ManifestUpdate: Sendable {
     let manifest: ManifestFile
     let directory: String
 
-    /// Records in the manifest file that a flush of the log has completed. Blocks on disk I/O.
+    /// Updates the manifest file to show that a flush of the log has completed. Blocks on disk I/O.
     ///
-    /// This method can run some time after the flush. It skips the write if, in the meantime, the log has written the
-    /// manifest file itself or the log's directory has been renamed.
+    /// The method skips the update if the log has already written the manifest file since the flush, or if the log's
+    /// directory has been renamed since the flush.
     ///
     /// - Returns: The sync that the caller must perform next, or nil if the manifest file is already durable.
     public func write() throws(LogError) -> ManifestSync? {

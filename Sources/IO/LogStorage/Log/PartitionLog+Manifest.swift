@@ -39,15 +39,17 @@ extension PartitionLog {
         return health
     }
 
-    /// True if the log scrubber has decided to repair the damage by rebuilding the whole log from the leader. The log's
-    /// owner sets this value, and `health` reports it.
+    /// True if this log is damaged and will be replaced with a new copy of the leader's log. The log scrubber, which
+    /// checks logs for corruption, makes this decision. The log itself only stores the value and reports it in
+    /// `health`.
     public var isRepairedByRebuild: Bool {
         get { local.isRepairedByRebuild }
         set { local.isRepairedByRebuild = newValue }
     }
 
-    /// The corrupt offset ranges that the log scrubber is checking or repairing. The log's owner sets this value.
-    /// Unlike `health`, this property does not examine the segments.
+    /// The corrupt offset ranges that the log scrubber (the background task that verifies logs) is checking or
+    /// repairing. The log only stores the ranges that the broker sets here. Reading this property is cheaper than
+    /// reading `health`, which examines the log's segments.
     public var corruptRanges: [CorruptRange] {
         get { local.corruptRanges }
         set { local.corruptRanges = newValue }
@@ -77,13 +79,13 @@ extension PartitionLog {
         try local.storeManifestIfPossible(by: .now)
     }
 
-    /// Copies the health state (`loss` and `needsRebuild`) from `source`, the log that this log replaces. This log must
-    /// already contain all of its records. The next flush makes the change durable.
+    /// Copies the health state (`loss` and `needsRebuild`) from `source`, the log that this log replaces. Call this
+    /// method only after all records have been copied into this log. The next flush makes the change durable.
     ///
-    /// - Parameter isRebuilt: True if this log's records were fetched from the leader, and false if they were copied
-    ///   from `source`. Records from the leader need no repair, so a rebuilt log inherits neither `needsRebuild` nor
-    ///   `loss.unreliableOffset`. The method also stores `isRebuilt` in the manifest file, so that a restarted broker
-    ///   can finish an interrupted replacement.
+    /// - Parameter isRebuilt: True if the records were fetched from the leader, and false if they were copied from
+    ///   `source`. The leader's records need no repair, so if the value is true, `needsRebuild` and
+    ///   `loss.unreliableOffset` are cleared instead of copied. The value is stored in the manifest file, so that the
+    ///   broker can finish replacing `source` after a restart.
     public func inheritHealth(of source: PartitionLog, isRebuilt: Bool) throws(LogError) {
         try setNeedsRebuild(source.needsRebuild && !isRebuilt)
         var inherited = source.loss
@@ -124,8 +126,10 @@ extension PartitionLog {
         if isOnDisk { try local.storeManifestIfPossible(by: .nextCheckpoint) }
     }
 
-    /// Stores in the manifest which log directory contains the journal of this log. The log's next sync makes the
-    /// change durable. A later startup can then detect that the log was moved to another directory without its journal.
+    /// Records in the log's manifest that this log uses the write-ahead journal of `directory`. With this record, a
+    /// later startup can detect that the log was moved to another log directory without its journal.
+    ///
+    /// The record becomes durable with the log's next sync.
     public func setJournalDirectory(_ directory: DirectoryID) throws(LogError) {
         guard local.manifest.head.journalDirectory != directory else { return }
         local.manifest.edit { $0.journalDirectory = directory }
@@ -158,10 +162,10 @@ extension PartitionLog {
         do throws(LogError) {
             write = try local.storeManifestIfPossible(by: .nextFlush)
         } catch {
-            // The write has failed, so the replica must not report the new log start offset as durable while it waits
-            // for this error to take the log directory offline. An entry in `logStartChanges` becomes durable when the
-            // manifest write with the entry's sequence number is synced. Use the sequence number `.max`, which no write
-            // ever reaches.
+            // The write has failed, and the error will soon take the log directory offline. Until then, the replica
+            // must not report the new log start offset as durable. A change counts as durable once the manifest write
+            // with its sequence number is synced. So record this change with the sequence number `.max`, which no write
+            // reaches.
             flushState.logStartChanges.append((.max, previous))
             throw error
         }
@@ -182,8 +186,8 @@ extension PartitionLog {
 
     // MARK: Offset gaps
 
-    /// Returns true if compaction is known to have processed any offset at or above `offset`. The result also covers
-    /// batches that were already compacted when this replica copied them from another log. The result does not depend
+    /// Returns true if compaction is known to have processed any offset at or above `offset`. The compaction may have
+    /// run on this replica, or on a replica from which this replica has copied the batches. The result does not depend
     /// on the topic's current `cleanup.policy`.
     public func isCompacted(from offset: Offset) -> Bool {
         offset < max(cleanedUpTo, local.manifest.head.gapEnd)
@@ -209,9 +213,9 @@ extension PartitionLog {
     public func setNeedsRebuild(_ needsRebuild: Bool) throws(LogError) {
         guard self.needsRebuild != needsRebuild else { return }
         local.manifest.edit { $0.needsRebuild = needsRebuild }
-        // Write the flag to the manifest file. On a full disk the write can fail, and a crash would then lose the flag.
-        // That is safe, because the log lacks no records until the follower appends a batch that skips offsets. That
-        // append writes the manifest file again, including the flag.
+        // Write `needsRebuild` to the manifest file. On a full disk this write can fail, and a crash would then lose
+        // the new value. That is safe: the log needs a rebuild only after the follower has appended a batch that skips
+        // offsets. Such an append writes the manifest file again, including `needsRebuild`.
         if isOnDisk { try local.storeManifestIfPossible(by: .now) }
     }
 
@@ -219,11 +223,14 @@ extension PartitionLog {
     /// offsets.
     public var mayHaveOffsetGaps: Bool { segments.contains(where: \.mayHaveGaps) }
 
-    /// Permits an offset gap before the batch that ends at `end`. Call this before the batch is written.
+    /// Records in the manifest file that the offset gap before a batch is valid, so that log recovery does not treat
+    /// the gap as damage. Call this before the batch is written.
     ///
-    /// This method marks the gap as valid in the manifest file. Normally, the flush of the batch syncs that file. For a
-    /// log's first gap, this method syncs the file at once, and blocks on disk I/O. Recovery relies on that sync: if
-    /// the manifest lists no gap, recovery treats every gap in the log as damage.
+    /// If the manifest lists no gap at all, recovery treats every gap in the log as damage. For a log's first gap, this
+    /// method therefore syncs the manifest file at once, and blocks on disk I/O. For later gaps, the file is synced
+    /// with the log's next flush.
+    ///
+    /// - Parameter end: The end offset of the batch that follows the gap.
     func permitGap(beforeBatchEndingAt end: Offset) throws(LogError) {
         try ensureFilesExist()
         let previous = local.manifest.head.gapEnd
@@ -261,9 +268,9 @@ extension PartitionLog {
             base > logEndOffset || !local.manifest.isDurable
                 || head.unlistedEnd >= base && active.size > 0
         else { return }
-        // `unlistedEnd` is the offset below which recovery accepts every offset gap as valid. If the active segment
-        // ends at or below that offset, sync the segment before the roll. Without the sync, a power failure could lose
-        // the segment's last batches, and recovery would accept the resulting gap without noticing the loss.
+        // Recovery does not check for missing batches below the offset `unlistedEnd`. If the active segment lies
+        // entirely below that offset, sync the segment before the roll. Otherwise, a power failure could lose the
+        // segment's last batches, and recovery would not notice the loss.
         if head.unlistedEnd >= base { try complete(prepareFlush()) }
         if base > logEndOffset { local.manifest.edit { $0.unlistedEnd = base } }
         try local.storeManifestIfPossible(by: .now)

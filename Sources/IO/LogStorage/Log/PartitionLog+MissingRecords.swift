@@ -4,10 +4,11 @@ internal import Ports
 internal import ProducerState
 internal import Records
 
-/// Detection and replacement of missing records (docs/design/storage.md).
+/// The methods that handle records that are missing from the log (docs/design/storage.md).
 ///
-/// A placeholder segment without files stands for each range of missing offsets. Reads fail there, and the log start
-/// offset stays below the range. A repair replaces the placeholder with a real segment.
+/// The log represents each range of missing offsets by a placeholder, which is a segment without files. Reading an
+/// offset in that range fails. The log start offset does not skip the range. A repair later replaces the placeholder
+/// with a real segment.
 extension PartitionLog {
     /// Inserts a placeholder segment, which has no files, for the missing records at `offsets`. The range must start
     /// either directly after the last remaining batch of a segment, or before the log's first segment.

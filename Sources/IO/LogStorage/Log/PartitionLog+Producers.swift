@@ -274,17 +274,18 @@ extension PartitionLog {
         }
     }
 
-    /// Copies the producer state that this log cannot derive from the batches of `source`. This is the state of the
-    /// producers whose batches are all below the log start offset of `source`.
+    /// Copies the state of old producers from the log `source` to this log. Call this method after all batches of
+    /// `source` have been copied to this log.
     ///
-    /// Before the call, all batches of `source` must have been copied to this log. Blocks briefly on disk I/O if there
-    /// is state to copy.
+    /// Copying the batches restores the state of most producers. However, `source` can also remember producers whose
+    /// batches are all below its log start offset. This method copies the state of these producers. If there are any,
+    /// it blocks briefly on disk I/O.
     public func inheritProducers(of source: PartitionLog, now: Timestamp) throws(LogError) {
         guard isOnDisk, !lacksProducerState, let inherited = source.producers,
             producers?.inheritProducers(of: inherited, below: source.logStartOffset) == true
         else { return }
-        // Also add the producers from `source` to the producer snapshot at the start of the active segment, because
-        // recovery may rebuild the producer state from that snapshot.
+        // The copied producer state is only in memory so far. After a restart, recovery may rebuild the producer state
+        // from the snapshot at the start of the active segment. Write the copied state to that snapshot too.
         let base = active.baseOffset
         var table = try producerState(before: active, now: now)
         table.moveEndOffset(at: base)

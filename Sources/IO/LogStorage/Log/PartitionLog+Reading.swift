@@ -4,17 +4,17 @@ internal import Ports
 internal import Records
 
 extension PartitionLog {
-    /// Reads complete batches, starting with the one that contains `offset`. Batches with any offset at or above
+    /// Reads complete batches, starting with the batch that contains `offset`. Batches with any offset at or above
     /// `bound` are excluded.
     ///
-    /// - Parameters:
-    ///   - bound: the high watermark, last stable offset or log end offset, depending on the fetch isolation.
-    ///   - maxBytes: a limit that only the first batch may exceed, and only with `minOneBatch`
-    ///     (KIP-74).
-    /// - Returns: batches from a single segment. The slice is empty if `offset >= bound` or no batch fits `maxBytes`.
-    /// - Throws: `offsetOutOfRange` outside `logStartOffset ... logEndOffset`, `missingRecords` or `corruptBatch`.
-    ///
     /// A sequential read needs no index lookup. Other reads may block on disk I/O if the index is not cached.
+    ///
+    /// - Parameter bound: The high watermark, last stable offset or log end offset, depending on the fetch isolation.
+    /// - Parameter maxBytes: The size limit of the result. If `minOneBatch` is true, the first batch is returned even
+    ///   if it exceeds this limit (KIP-74).
+    /// - Returns: Batches from a single segment. The slice is empty if `offset >= bound` or no batch fits `maxBytes`.
+    /// - Throws: `offsetOutOfRange` if `offset` is outside `logStartOffset ... logEndOffset`. `missingRecords` or
+    ///   `corruptBatch` if the requested records are lost or corrupt.
     public func read(
         from offset: Offset, upTo bound: Offset, maxBytes: Int, minOneBatch: Bool
     ) throws(LogError) -> LogSlice {

@@ -6,9 +6,9 @@ internal import Records
 /// The append methods for the metadata log. They keep the leader epoch checkpoint file consistent with the log's
 /// batches, even after a crash (decision 0508).
 ///
-/// An operator may mistakenly start Apache Kafka on the files of a crashed node, and Kafka trusts the checkpoint file.
-/// `KafkaGuard` stops such a startup to protect the partition logs. It cannot protect the metadata log, because Kafka
-/// uses that log before it encounters the guard.
+/// This consistency matters if an operator mistakenly starts Apache Kafka on the files of a crashed node, because Kafka
+/// trusts the checkpoint file. Partition logs are safe from this mistake: Martlet creates a subdirectory (`KafkaGuard`)
+/// whose name makes Kafka exit at startup. But Kafka uses the metadata log before it finds that subdirectory.
 extension PartitionLog {
     /// Like `append(replicated:now:)`, but first rewrites the leader epoch checkpoint file if it lacks the epochs of
     /// the new batches. That file is synced later, with the log's next recovery point checkpoint. A sync in this method

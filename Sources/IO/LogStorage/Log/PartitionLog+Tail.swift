@@ -28,19 +28,21 @@ extension PartitionLog {
     /// the batches stay in memory. Blocks on disk I/O.
     public func writeTail() throws(LogError) { try active.writeTail() }
 
-    /// Frees the in-memory copies of the batches that `request.writeTail` has written to the segment file. Both this
-    /// log and `request` hold such copies. Call this method before syncing the file, so that the memory is not held
-    /// during a slow sync.
+    /// Frees the memory of the buffered batches that have been written to the segment file. Both this log and `request`
+    /// refer to that memory.
+    ///
+    /// Call this method after `request.writeTail` and before syncing the file, so that the memory is not held during a
+    /// slow sync.
     public func freeWrittenTail(of request: inout FlushRequest) {
         if !request.hasTail { request.tail = nil }
         active.trimTail()
     }
 
-    /// Returns the memory budget from which an append of `count` bytes can be buffered. Returns nil if the append must
-    /// be written to the segment file at once.
+    /// Decides whether an append of `count` bytes can be buffered in memory. If so, returns the memory budget to charge
+    /// for these bytes. Returns nil if the append must be written to the segment file at once.
     ///
-    /// An append is not buffered if file descriptors are scarce. It is also not buffered if the new bytes and the log's
-    /// other non-durable bytes together are too large for one journal write.
+    /// The result is nil if file descriptors are scarce. It is also nil if one write to the journal could not hold both
+    /// the new bytes and the log's earlier bytes that are not durable yet.
     func tailBudget(forAppending count: Int) -> TailBudget? {
         guard let tailBudget, fileSystem.descriptorPressure == .ample else { return nil }
         let (committed, segment) = (committedPoint, active)

@@ -208,9 +208,9 @@ extension PartitionLog {
     public func markTiered() throws(LogError) {
         guard !isTiered else { return }
         try ensureFilesExist()
-        // Update the stored log start offset in the same manifest write that sets `isTiered`. Until now, an outdated
-        // start offset was harmless, because recovery raises it to the first local segment. Once `isTiered` is set,
-        // recovery no longer makes that correction.
+        // Store the current log start offset in the same manifest write that sets `isTiered`. The manifest's old start
+        // offset may be too low. For a log that is not tiered, recovery corrects such a value to the base offset of the
+        // first local segment. For a tiered log, recovery makes no such correction.
         local.manifest.edit { ($0.isTiered, $0.startOffset) = (true, earliestOffset) }
         do throws(LogError) {
             try local.storeManifest(by: .now)
@@ -249,8 +249,9 @@ extension PartitionLog {
     ) throws(LogError) {
         try checkOpen()
         precondition(state.offset > logEndOffset, "the log must skip forward")
-        // Mark the log as tiered and write the producer snapshot before truncating, so that a crash cannot leave a log
-        // without its start offset or its producer state.
+        // Prepare for a crash during the truncation. First mark the log as tiered: otherwise, recovery would raise the
+        // log start offset to the first local segment. Then write the producer snapshot, so that recovery can restore
+        // the producer state without the removed records.
         try markTiered()
         try writeSnapshot(of: state.producers, at: state.offset)
         try truncateFully(

@@ -32,9 +32,9 @@ extension PartitionLog {
     public func prepareTruncation(to offset: Offset) throws(LogError) -> ManifestSync? {
         guard isOnDisk, offset < logEndOffset, offset >= segments[0].baseOffset else { return nil }
         let span = try remainingSpans(afterTruncatingTo: offset).spans.last
-        // Do not prepare a truncation to below the log start offset. `truncate` handles that case alone. The
-        // preparation would lower the log start offset in the manifest file, but the caller might never call
-        // `truncate`. The deleted records below the old log start offset would then become visible again.
+        // If the log would end below its start offset, return nil and leave all the work to `truncate`. Otherwise the
+        // code below would lower the log start offset in the manifest file. If the caller then never called `truncate`,
+        // the deleted records below the old log start offset would become visible again.
         guard span.end.offset >= logStartOffset else { return nil }
         try endCleaning()
         try withdrawClaims(after: span, lowersStart: true, by: .nextFlush)
@@ -121,8 +121,8 @@ extension PartitionLog {
         try endCleaning()
         try completePendingRenames()
         let wasOnDisk = isOnDisk
-        // Remove the old segments before writing the new start offset to the log's manifest file. A crash then leaves
-        // either a prefix of the old log, or the new empty log.
+        // Remove the old segments, newest first. Only then write the new start offset to the log's manifest file. With
+        // this order, a crash leaves either the oldest part of the old log, or the new empty log.
         if segments.contains(where: \.isOnDisk) {
             try withdrawClaims(after: LogSpan(emptyAt: segments[0].baseOffset), lowersStart: false)
             for old in segments.reversed() where old.isOnDisk {
@@ -160,9 +160,9 @@ extension PartitionLog {
         try syncDirectory()
     }
 
-    /// Durably records in the manifest file that the batches after `span` no longer count as synced, so that a
-    /// truncation may remove them. Does not write the file again if `prepareTruncation` has already recorded the same
-    /// change. Blocks on disk I/O.
+    /// Prepares the log's manifest file for a truncation that removes the batches after `span`. The manifest lists the
+    /// batches that are safely on disk, so this method durably removes the affected batches from that list. The write
+    /// is skipped if `prepareTruncation` has already made the same change. Blocks on disk I/O.
     private func withdrawClaims(
         after span: LogSpan, lowersStart: Bool, by deadline: ManifestFile.Deadline = .now
     ) throws(LogError) {

@@ -170,8 +170,9 @@ public final class PartitionLog {
     /// After a crash, log recovery does not verify the segments below this offset.
     public var minCheckpointedRecoveryPoint: Offset { checkpointedRecoveryPoints.lowerBound }
 
-    /// True if a truncation or log recovery lowered the recovery point below the checkpointed value. The owner must
-    /// then write the checkpoint file before the next append.
+    /// True if a truncation or log recovery has lowered the recovery point, and the checkpoint file may still contain
+    /// the old, higher value. In that case, the caller must rewrite the checkpoint file before it appends to the log
+    /// again.
     public var isRecoveryPointLowered: Bool { recoveryPoint < maxCheckpointedRecoveryPoint }
 
     /// Records that the owner has written `offset` to the recovery point checkpoint.

@@ -3,9 +3,10 @@ internal import Ports
 
 /// The segments of a log, and the manifest file that describes them (Kafka's `LocalLog`).
 ///
-/// The manifest file records which bytes of the segments are synced, so that recovery can detect the loss of these
-/// bytes. Such an entry is called a *claim*. The claims never extend beyond the last synced batches (`syncedSpan`).
-/// Before you change or remove claimed bytes, call one of the `withdraw` methods to remove the claim.
+/// The manifest file contains *claims*. A claim states that certain bytes of a segment have been synced, so that
+/// recovery can detect if these bytes are lost. No claim extends beyond the last synced batches (`syncedSpan`).
+///
+/// Before you change or remove synced bytes, remove their claim by calling one of the `withdraw` methods.
 final class LocalLog {
     let directory: String
     let fileSystem: any FileSystem
@@ -18,8 +19,8 @@ final class LocalLog {
     /// The last element of `segments`. Every request for the partition reads this segment. A separate property avoids
     /// the additional CPU cache miss of an access to the array.
     private(set) var active: Segment
-    /// The span (a sequence of consecutive batches) that ends with the log's last synced batch. Later appends that are
-    /// not synced yet do not extend this value.
+    /// The last run of consecutive batches that has been synced to disk. The end of this run is the position up to
+    /// which the log is synced.
     var syncedSpan: LogSpan
     /// A description of the data that this log has lost, or nil if no loss is known. The manifest file stores this
     /// value.
@@ -111,35 +112,37 @@ final class LocalLog {
         }
     }
 
-    /// Updates the in-memory state after a flush has synced the log up to the end of `span` (a sequence of batches).
-    /// The caller must then store the manifest.
+    /// Records in memory that a flush has synced the log up to the last record batch in `span`. The caller must then
+    /// call `storeManifest` to write the new synced position to the log's manifest file.
     func flushCompleted(upTo span: LogSpan, _ request: ManifestFile.SyncRequest) {
         if syncedSpan.end.precedes(span.end) { syncedSpan = span }
         manifest.syncCompleted(request, claim: claim)
     }
 
-    /// Updates the manifest's list of the log's synced batches. The next flush writes the list to the manifest file.
+    /// Updates the log's manifest, which lists the batches that are synced to disk. The next flush writes the updated
+    /// manifest to its file.
     ///
-    /// Call this method after a segment was replaced or lost, or after a segment's own summary of its batches
-    /// (`Segment.spans`) has changed.
+    /// Call this method after a segment was replaced or lost. Also call it after a change to `Segment.spans`, which
+    /// describes the batches in a segment.
     ///
     /// - Parameter offsets: The offset range of the segments whose files have changed, or nil if no file has changed.
     func spansChanged(in offsets: Range<Offset>? = nil) {
         if offsets?.contains(syncedSpan.end.segment) == true {
-            // The end of `syncedSpan` is the position up to which the log is synced. The segment file that contains
-            // this position has changed, so the position is no longer valid. Replace it with the start of the next
-            // segment, or with the end of the log if there is no next segment.
+            // `syncedSpan.end` is the file position up to which the log is synced. That position is no longer valid,
+            // because it lies in a segment whose file was replaced or lost. Move the position to the start of the next
+            // segment, or to the end of the log if there is no next segment.
             //
-            // The new position skips no unsynced data. The changed segment is either fully synced, or has no bytes
-            // after the old position.
+            // Moving the position forward does not mark any unsynced bytes as synced. Either the segment's new file is
+            // fully synced, or the segment has no bytes after the old position.
             let later = segments.first { $0.baseOffset > syncedSpan.end.segment && !$0.isMissing }
             syncedSpan = later.map { LogSpan(emptyAt: $0.baseOffset) } ?? active.spans.last
         }
         manifest.abandonBody(isOutdated: true)
         manifest.editSpans { manifest in
-            // The manifest's body lists the log's older batches, and can end in the middle of a segment. Remove all
-            // entries for that segment, and then list the segment's batches again. Otherwise the manifest could contain
-            // both outdated and current entries for the same segment.
+            // The manifest lists the log's batches in two parts: the body has the older batches, and the head has the
+            // newer batches. One segment can have entries in both parts. `claim` recomputes only the head, so such a
+            // segment could end up with a mix of outdated and current entries. To prevent this, first remove the
+            // entries of the body's last segment, so that `claim` recomputes all entries of that segment.
             let segment = manifest.bodyEnd?.segment
             manifest.removeBodySpans { $0.end.segment == segment }
             claim(in: &manifest)
@@ -148,10 +151,11 @@ final class LocalLog {
 
     // MARK: Withdrawing
 
-    /// Prepares the manifest for a truncation of the log. The manifest stores the position up to which the log is
-    /// synced, and this method moves that position back to the truncation point if necessary. The method also
-    /// increments the manifest's `generation`, which invalidates the log's existing journal entries. Both changes must
-    /// be durable before the log is truncated.
+    /// Updates the log's manifest, the file that lists the synced batches, before the log is truncated. This method
+    /// makes two changes, which must both be durable before the truncation:
+    ///
+    /// - It removes the batches after `span` from the manifest.
+    /// - It increments the manifest's `generation`, so that the log's existing journal entries become invalid.
     ///
     /// - Parameter span: The last range of batches that the truncation keeps.
     /// - Parameter oldEnd: The log end offset before the truncation.
@@ -162,9 +166,10 @@ final class LocalLog {
         let removed = segments[segmentIndex(for: span.end.segment)...]
         manifest.edit { head in
             head.generation += 1
-            // The truncation removes batches from the manifest before it removes them from disk. After a crash between
-            // these steps, recovery finds batches that the manifest does not list, and could mistake their offset gaps
-            // for lost records. To prevent this, raise `unlistedEnd`, the offset below which recovery accepts all gaps.
+            // Tell recovery to accept all offset gaps below the old log end offset. The truncation first removes
+            // batches from the manifest (the file that lists the log's batches), and then from disk. After a crash
+            // between these steps, the batches are still on disk, but the manifest no longer shows that the gaps
+            // between them are valid. Without `unlistedEnd`, recovery could mistake these gaps for lost records.
             if removed.contains(where: \.mayHaveGaps) {
                 head.unlistedEnd = max(head.unlistedEnd, oldEnd)
             }

@@ -6,14 +6,17 @@ internal import Synchronization
 /// The manifest of one log, and the file that stores it (decision 0300). The manifest lists the batches that the log
 /// has synced, so that recovery can detect lost data.
 ///
-/// The file has two parts. The *head* lists the newest batches, and the *body* lists all earlier batches. The head is a
-/// fixed-size `ProtectedBlock` at the start of the file, and is overwritten in place. A new body is written to an
-/// unused part of the file and synced before the head is changed to refer to it.
+/// The file has two parts:
 ///
-/// This class numbers its writes in order to track which writes are durable. It opens the file for each write, and
-/// holds no file descriptor between writes.
+/// - The *head* lists the newest batches and points to the body. It is a fixed-size `ProtectedBlock` at the start of
+///   the file, and is overwritten in place.
+/// - The *body* lists all older batches. To replace it, this class writes a new body to an unused part of the file. The
+///   head points to the new body only after that body has been synced.
 ///
-/// The log's event loop makes all changes, with two exceptions that run on other threads: a compaction calls
+/// Each write gets a sequence number, by which this class tracks whether the write is durable. The file is closed
+/// between writes.
+///
+/// Only the log's event loop changes the manifest, except for two calls from other threads: a compaction calls
 /// `beginSwap`, and a background flush calls `writeDeferredHead`.
 final class ManifestFile: Sendable {
     /// The name of the manifest file. The name ends in `.deleted`, so that Apache Kafka removes the file when it loads
@@ -42,10 +45,11 @@ final class ManifestFile: Sendable {
         var manifest: LogManifest
         /// True if the manifest file exists and starts with a valid `ManifestHead`.
         var exists = false
-        /// The manifest's head (its fixed-size first part) as it is stored in the file.
+        /// The manifest's head (its fixed-size first part) as it is stored in the file. The file has two copies of the
+        /// head (see `ProtectedBlock`).
         ///
-        /// Nil means that the head must be written again. For example, the file stores the head twice (see
-        /// `ProtectedBlock`), and the value is nil if either copy is damaged or outdated.
+        /// The value is nil if the head must be written again, for example because one of the copies is damaged or
+        /// outdated.
         var storedHead: ManifestHead?
         /// The sequence number of the last write to the manifest file. The number is stored with the file's header (see
         /// `ProtectedBlock`).
@@ -69,8 +73,8 @@ final class ManifestFile: Sendable {
         /// True if the body of the manifest file must be rewritten because it no longer matches the log's segments. The
         /// body is the part of the file that lists the log's older batches.
         var needsBody = false
-        /// A new version of the manifest's body (the list of the log's older batches) that has been written to the file
-        /// but not synced yet.
+        /// The latest update of the manifest file's body, if that update is written but not yet synced. The body is the
+        /// part of the file that describes the batches in the older part of the log.
         var pending: (spans: [LogSpan], reference: ManifestHead.BodyReference, write: UInt64)?
         var isSwapping = false
         /// The new version of the manifest file's fixed-size header, which `writeDeferredHead` must write later. Any
@@ -214,11 +218,12 @@ final class ManifestFile: Sendable {
         state.withLock { change(&$0.manifest) }
     }
 
-    /// Updates the manifest in memory by calling `claim`. If the manifest's head (the fixed-size block at the start of
-    /// the file) has changed, writes the head to the file. If that write finds the file missing, this method calls
-    /// `claim` a second time and recreates the file.
+    /// Updates the log's manifest, which lists the batches that are synced to disk. The method first changes the copy
+    /// in memory. If this changes the manifest's head (the fixed-size block at the start of the file), the method
+    /// writes the head to the file.
     ///
-    /// - Parameter claim: A closure that adds the log's synced batches to the manifest.
+    /// - Parameter claim: A closure that adds the log's synced batches to the manifest in memory. If the file turns out
+    ///   to be missing, the method calls the closure a second time and recreates the file.
     /// - Returns: The sequence number of the latest write to the file. Each write has a higher number than the write
     ///   before it.
     @discardableResult
@@ -295,9 +300,9 @@ final class ManifestFile: Sendable {
         }
     }
 
-    /// Empties the manifest file, so that the file no longer states that any of the log's batches are on disk. Emptying
-    /// the file needs no disk space, even on a copy-on-write file system. Unless a later call of `store` succeeds, the
-    /// next startup recovers the log without a manifest.
+    /// Empties the manifest file, which records which of the log's batches are on disk. This works even on a full disk
+    /// with a copy-on-write file system. If the file is still empty at the next startup, the broker recovers the log
+    /// without a manifest. A successful call of `store` fills the file again.
     func discard() throws(LogError) {
         withFileLock { $0.forgetFile() }
         guard fileSystem.exists(path) else { return }
@@ -306,12 +311,13 @@ final class ManifestFile: Sendable {
 
     // MARK: Syncing
 
-    /// Returns whether a flush of the log must also sync the manifest file. The file needs a sync if it has one of
-    /// these unsynced writes:
+    /// Returns whether a flush of the log must also sync the manifest file.
     ///
-    /// - any write, if the flush is part of a checkpoint;
-    /// - a write of the manifest's list of older batches (the manifest body);
-    /// - a write that was made with the deadline `.nextFlush` or `.now`.
+    /// A flush for a checkpoint must sync every change to the file. Other flushes must sync the file only if one of
+    /// these changes is not durable yet:
+    ///
+    /// - A change to the manifest's body, which lists the log's older batches.
+    /// - A change that must be durable immediately or by the next flush (`Deadline.now` or `Deadline.nextFlush`).
     func prepareSync(isCheckpoint: Bool) -> SyncRequest {
         state.withLock { state in
             let due = isCheckpoint || state.pending != nil ? state.written : state.urgent
@@ -335,18 +341,18 @@ final class ManifestFile: Sendable {
         state.withLock { $0.didSync(request.write) }
     }
 
-    /// Records that the manifest writes in `request` are now durable. Call this method after a sync that included the
-    /// manifest file but no segment.
+    /// Records that the manifest writes in `request` are now durable. Call this method after syncing only the manifest
+    /// file. If the log's segments were synced too, call `syncCompleted` instead.
     func headSynced(_ request: SyncRequest) { state.withLock { $0.didSync(request.write) } }
 
     /// Records that a flush has synced the log's segments and the manifest writes in `request`.
     ///
-    /// The manifest file consists of a body, which lists the log's older batches, and a head, which points to the body.
-    /// The head must point only to a synced body. If this flush has synced a newly written body, this method updates
-    /// the in-memory head to point to the new body.
+    /// The manifest file has two parts: a head and a body. The head stores the location of the body, and must never
+    /// refer to an unsynced body. When a new body is written, the head keeps the old location. Once a flush has synced
+    /// the new body, this method stores the new location in the in-memory head.
     ///
-    /// - Parameter claim: A closure that adds the synced batches to the manifest. The method calls it only if the flush
-    ///   has synced a new body.
+    /// - Parameter claim: A closure that adds the synced batches to the manifest. It is called only if the flush has
+    ///   synced a new body.
     func syncCompleted(_ request: SyncRequest, claim: (inout LogManifest) -> Void) {
         let hasPendingBody = state.withLock { state in
             state.didSync(request.write)
@@ -369,8 +375,9 @@ final class ManifestFile: Sendable {
 
     /// Writes a new body of the manifest file if necessary. The next flush syncs the body.
     ///
-    /// The file has a fixed-size head, and a body that lists the log's older batches. A new body is necessary if the
-    /// stored body is outdated, or if the head has no space to list more batches (`isHeadFull`).
+    /// The manifest file lists the log's batches in two parts: a fixed-size head for the newest batches, and a body for
+    /// the older batches. A new body is necessary if the head is full (`isHeadFull`), or if the stored body is
+    /// outdated.
     func prepareBody(isHeadFull: Bool, _ spans: () -> [LogSpan]) throws(LogError) {
         try withFileLock { state throws(LogError) in
             guard state.exists, state.pending == nil, state.needsBody || isHeadFull else { return }
@@ -386,12 +393,14 @@ final class ManifestFile: Sendable {
         }
     }
 
-    /// Cancels an unfinished update of the manifest file's body, which is the list of the log's older batches. The
-    /// update has been written but not synced. Call this method after a change to the log's segments, such as a
-    /// truncation, because the update describes the segments as they were before that change.
+    /// Cancels a pending update of the batch list in the manifest file. This list (the manifest's *body*) describes all
+    /// but the newest batches of the log. An update is pending if it has been written but not synced.
     ///
-    /// - Parameter isOutdated: True if the change also makes the existing body wrong, so that a new body must be
-    ///   written.
+    /// Call this method after a truncation or any other change to the log's segments, because the pending update still
+    /// describes the old segments.
+    ///
+    /// - Parameter isOutdated: True if the change also invalidates the list that is already synced. A new list must
+    ///   then be written.
     func abandonBody(isOutdated: Bool = false) {
         state.withLock { state in
             state.pending = nil
@@ -423,7 +432,8 @@ final class ManifestFile: Sendable {
     }
 
     /// Ends the replacement of segments that `beginSwap` has started. Call this after the replacement was completed or
-    /// reverted. The next flush lists the affected segments in the manifest again.
+    /// reverted. The log's next flush updates the manifest file, so that the file describes the segments that exist
+    /// now.
     func endSwap() {
         state.withLock { state in
             guard state.isSwapping else { return }

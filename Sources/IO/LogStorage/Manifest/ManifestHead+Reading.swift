@@ -13,8 +13,9 @@ extension ManifestHead {
         return head
     }
 
-    /// Throws if the manifest of the log in `directory` has a valid checksum and an unknown format version. Recovery
-    /// must not replace such a manifest, because the manifest may record a loss of records.
+    /// Throws if the manifest file of the log in `directory` has a valid checksum but an unknown format version. Such a
+    /// file may say that the log has lost records. If log recovery replaced the file, the broker would no longer know
+    /// about that loss.
     static func rejectUnknownVersion(in directory: String, on fileSystem: any FileSystem)
         throws(LogError)
     {

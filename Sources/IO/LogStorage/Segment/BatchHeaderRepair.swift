@@ -32,11 +32,11 @@ struct BatchHeaderRepair {
             bytes.overwrite(value, at: 0)
         }
 
-        /// True if the patch is a guess: the batch failed its CRC check, and a search found a flipped bit that explains
-        /// the failure.
+        /// True if the corrected value is only a guess. A guess comes from searching for a value with which the corrupt
+        /// batch passes its CRC check.
         ///
-        /// False if the patch changes the base offset, the leader epoch or the magic byte. The CRC does not cover these
-        /// fields, so the batch passes its CRC check even without the patch.
+        /// False for a correction of the base offset, the leader epoch or the magic byte. The CRC does not cover these
+        /// fields, so their correct values do not come from such a search.
         var isGuess: Bool {
             ![Field.baseOffset, Field.partitionLeaderEpoch, Field.magic].contains(position)
         }
@@ -51,8 +51,9 @@ struct BatchHeaderRepair {
 
         /// Applies the patch to the segment file and syncs the file.
         ///
-        /// If the sync fails, this method writes the corrupt bytes back. Otherwise the page cache would keep the patch
-        /// and hide the corruption that remains on the disk, so a restarted broker would not repair the batch again.
+        /// If the sync fails, this method undoes the patch by writing the original, corrupt bytes again. After a failed
+        /// sync, the patch may exist only in the page cache. If the patch stayed there, a restarted broker would read
+        /// an intact batch, and would not repair the corruption on the disk.
         func write(to file: any File) throws(LogError) {
             let start = Int64(batch.lowerBound + position)
             let corruptBytes = try file.readExactly(at: start, count: bytes.count)

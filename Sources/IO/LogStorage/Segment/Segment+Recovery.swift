@@ -226,8 +226,9 @@ extension Segment {
             updateMaxTimestamp(of: header)
             scanner.skip(header)
         }
-        // If the scan has stopped at a corrupt batch, the largest timestamp in the time index may belong to one of the
-        // unread batches, so take that timestamp into account too.
+        // The scan stops early if it finds a corrupt batch. The batches after that point may contain the segment's
+        // largest timestamp. In that case, use the timestamp from the time index (`indexed`) if it is larger than the
+        // timestamp that the scan has found.
         if scanner.position < size { maxTimestamp = max(maxTimestamp, indexed) }
     }
 

@@ -2,10 +2,12 @@ internal import Model
 internal import Ports
 internal import Records
 
-/// The methods that check a segment's batches against the log's manifest file.
+/// The methods that check a segment's batches against the log's manifest file, which lists the batches that the log
+/// must contain.
 ///
-/// The manifest divides the segment into *spans*, which are sequences of adjacent batches. A *consecutive* span has no
-/// offset gaps. A *sparse* span has offset gaps, and the manifest stores a hash with which its batches can be verified.
+/// The manifest has one entry for each sequence of adjacent batches. Such a sequence is called a *span*. A span is
+/// *consecutive* if its offsets have no gaps, and *sparse* otherwise. For a sparse span, the manifest also stores a
+/// hash to verify the batches.
 extension Segment {
     /// The entries that the log's manifest file has for this segment. Each entry (`LogSpan`) describes a sequence of
     /// adjacent batches.
@@ -85,10 +87,11 @@ extension Segment {
         return point.position < end ? point : nil
     }
 
-    /// Verifies the batches in the byte range `bytes` against the digests in the manifest. Blocks on disk I/O.
+    /// Verifies the base offsets and leader epochs of the batches in the byte range `bytes`. Blocks on disk I/O.
     ///
-    /// The manifest divides the segment into runs of batches (`LogSpan`). Only a run that contains offset gaps has a
-    /// digest. This method skips the runs that have already been verified.
+    /// The CRC does not cover these fields. For each run of batches (`LogSpan`) with offset gaps, the log's manifest
+    /// file stores a hash of the fields. This method checks each such run against its hash, unless the run was checked
+    /// before.
     func verifyDigests(in bytes: Range<Int>) throws(LogError) {
         try spans.forEach(in: bytes) { span throws(LogError) in
             guard span.digest != nil, !verifiedSpans.contains(span.start.position) else { return }
@@ -99,14 +102,13 @@ extension Segment {
         }
     }
 
-    /// Returns the byte position of the batch that contains `offset`. Unlike `position(of:)`, this method throws if a
-    /// corrupt base offset makes the lookup find the wrong batch.
+    /// Returns the byte position of the batch that contains `offset`, like `position(of:)`. In addition, this method
+    /// verifies the batch, because a corrupt base offset can lead the lookup to the wrong batch.
     ///
-    /// The method can detect this only in a part of the segment that has no offset gaps, according to the log's
-    /// manifest file. In such a part, the batch must contain `offset`, and the next batch must start at the offset
-    /// where this batch ends.
+    /// The method throws if the batch does not contain `offset`, or if the following batch does not continue at the
+    /// next offset. These checks run only where the log's manifest file states that the segment has no offset gaps.
     ///
-    /// - Parameter bound: The next batch is checked only if the found batch ends below this offset.
+    /// - Parameter bound: If the batch that was found ends at or above this offset, the following batch is not checked.
     func verifiedPosition(of offset: Offset, below bound: Offset) throws(LogError) -> Int {
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
         let position = try position(of: offset)
@@ -117,9 +119,9 @@ extension Segment {
     private func verifyBatch(at position: Int, containing offset: Offset, below bound: Offset)
         throws(LogError)
     {
-        // Find the range of batches (`LogSpan`) that contains `offset` according to the log's manifest. Do not search
-        // by `position`, because `position` is the value that this method verifies. A corrupt base offset can make
-        // `position` point into a later range.
+        // The log's manifest divides the segment into spans, which are runs of batches. Look up the span by `offset`,
+        // not by the file position `position`. The position is not verified yet: if a batch has a corrupt base offset,
+        // the position can lie in a later span.
         let index = spans.all.firstIndexAfter { $0.end.offset > offset }
         guard index < spans.all.count, case .consecutive = spans.all[index].kind else { return }
         let end = spans.all[index].end
@@ -197,11 +199,11 @@ extension SegmentSpans {
 }
 
 extension LocatedSpan {
-    /// Returns true if the batch headers in `file` do not match their digest in the log's manifest file. The check
-    /// covers only this span, which is a sequence of adjacent batches.
+    /// Checks the headers of the adjacent batches that this `LocatedSpan` describes. The method computes a digest of
+    /// these headers from `file`, and returns true if that digest differs from the digest in the log's manifest file.
     ///
-    /// Returns false if a header is unreadable, or if the manifest has no digest for this span. The manifest stores
-    /// digests only for spans with offset gaps.
+    /// Returns false if a header is unreadable, or if the manifest has no digest for the batches. The manifest stores a
+    /// digest only for a range of batches that contains offset gaps.
     func hasWrongDigest(in file: any File) throws(LogError) -> Bool {
         guard let digest else { return false }
         return try Self.digest(of: bytes, in: file) ?? digest != digest

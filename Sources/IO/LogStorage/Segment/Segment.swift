@@ -48,12 +48,13 @@ final class Segment {
     /// The largest timestamp of the first batch, once known.
     var firstTimestamp: Timestamp?
 
-    /// A summary of the segment's batches, as the log's manifest file stores it. The summary has one `LogSpan` for each
-    /// sequence of adjacent batches.
+    /// The summary of the segment's batches that is stored in the log's manifest file. The summary divides the segment
+    /// into runs of consecutive batches, and describes each run with one `LogSpan`.
     var spans: SegmentSpans
-    /// The start positions of the spans that a read has already verified. A span (`LogSpan`) is a sequence of adjacent
-    /// batches. To verify a span, the read compares a hash of its batches with the hash in the log's manifest file.
-    /// Only spans with offset gaps have such a hash.
+    /// The start positions of the spans (`LogSpan`, a sequence of adjacent batches) that have already been verified.
+    ///
+    /// The log's manifest file stores a hash for each span that has offset gaps. When such a span is read, it is
+    /// verified by hashing its batches and comparing the result with the stored hash.
     var verifiedSpans: Set<Int> = []
     /// The corrupt ranges that recovery has found and kept, in ascending order.
     var damage: [SegmentDamage] = []
@@ -273,11 +274,14 @@ final class Segment {
         return files
     }
 
-    /// Writes the buffered index entries to the index files once enough entries have accumulated. This method ignores a
-    /// failed write, because the append has already written its batches and must not fail. The entries then stay in
-    /// memory, where lookups still find them, and the next call retries. `seal` reports a persistent failure.
+    /// Writes the buffered index entries to the index files once enough entries have accumulated.
     ///
-    /// - Returns: With `forSync`, the written files, which the caller must sync. Otherwise the list is empty.
+    /// This method ignores a failed write, because the caller has already appended its batches and must not fail. The
+    /// entries stay in memory, where lookups still find them, and the next call retries the write. If the writes keep
+    /// failing, `seal` reports the error.
+    ///
+    /// - Returns: If `forSync` is true, the files that were written. The caller must sync these files. If `forSync` is
+    ///   false, the list is empty.
     @discardableResult
     func writeIndexes(forSync: Bool = false) -> [any File] {
         guard offsetIndex.pendingCount >= LogLimits.pendingIndexEntries else { return [] }

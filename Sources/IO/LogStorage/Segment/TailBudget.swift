@@ -15,13 +15,13 @@ public final class TailBudget: Sendable {
     public let limit: Int
     private let path: String
     private let fileSystem: any FileSystem
-    /// A callback that runs just before `TailBudget` frees the disk space that it has reserved for writing the
-    /// in-memory batches. The callback lets the owner stop other writers, which could otherwise take the freed space.
+    /// A callback that runs just before this budget frees its reserved disk space. The space is meant for the batches
+    /// that the logs still hold in memory, so the callback should stop other writes from taking it.
     private let releasing: @Sendable () -> Void
     private let used = Atomic(0)
     private let isAllocated = Atomic(false)
-    /// The number of bytes of disk space that the file at `path` reserves. The mutex protects this number, and is also
-    /// held while that file is changed.
+    /// The size in bytes of the file at `path`. That file occupies disk space, to reserve the space for writing the
+    /// in-memory batches later. Hold this mutex while changing the file.
     private let heldBytes: Mutex<Int64>
 
     /// Creates a budget of `limit` bytes for the batches that logs keep in memory.
@@ -46,8 +46,10 @@ public final class TailBudget: Sendable {
 
     public var usedFraction: Double { Double(usedBytes) / Double(max(limit, 1)) }
 
-    /// Adds `bytes` to the used part of the memory budget. Returns false if the total would exceed `limit`. Also
-    /// returns false while no disk space is reserved for writing the in-memory batches (see `allocateDiskSpace`).
+    /// Reserves `bytes` of the memory budget for buffered record batches. Returns false in two cases:
+    ///
+    /// - The total would exceed `limit`.
+    /// - The disk space for writing the buffered batches later is not currently reserved (see `allocateDiskSpace`).
     func reserve(_ bytes: Int) -> Bool {
         guard isAllocated.load(ordering: .relaxed) else { return false }
         var current = usedBytes
@@ -84,8 +86,8 @@ public final class TailBudget: Sendable {
         }
     }
 
-    /// Frees the disk space that this budget has reserved. Call this method when a full disk prevents writing the
-    /// buffered batches to their segment files, or prevents replaying the journal. Returns false if no space was
+    /// Frees the disk space that was reserved for writing the in-memory batches to their segment files. Call this
+    /// method when such a write or the journal replay fails because the disk is full. Returns false if no space was
     /// reserved. Blocks on disk I/O.
     @discardableResult
     public func releaseDiskSpace() throws(FileError) -> Bool {

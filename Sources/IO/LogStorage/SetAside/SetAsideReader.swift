@@ -3,9 +3,11 @@ internal import Model
 public import Ports
 public import Records
 
-/// An iterator over the valid batches in the segment files of a set-aside entry, which holds records that were removed
-/// from a log. It corrects a flipped bit in a batch header, and skips and counts all other corrupt bytes. It changes no
-/// file, and its methods block on disk I/O.
+/// An iterator over batches that were removed from a log and saved in a separate directory ("set aside").
+///
+/// The iterator returns the valid batches. If a batch header has a flipped bit, the iterator returns a corrected batch.
+/// It skips all other corrupt bytes, and counts them in `corruptBytes`. The iterator never changes a file. Its methods
+/// block on disk I/O.
 public struct SetAsideReader {
     private let fileSystem: any FileSystem
     private var paths: ArraySlice<String>

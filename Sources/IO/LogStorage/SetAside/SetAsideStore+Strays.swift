@@ -94,8 +94,8 @@ extension SetAsideStore {
             entry.topicID = nil
         }
         // If the log has no topic ID, report its records as only "possibly committed". The first sync of a log stores
-        // its topic ID, so this log has never been synced. Its records can therefore be committed only if the topic
-        // acknowledges writes before syncing them.
+        // the topic ID, so a log without a topic ID has never been synced. Records that were never synced can be
+        // committed only in a topic that acknowledges writes without waiting for a sync.
         if entry.topicID == nil, entry.impact == .committed { entry.impact = .possiblyCommitted }
     }
 }

@@ -45,8 +45,9 @@ package struct PartitionCopy {
     package struct GapRules {
         /// The topic's `delete.retention.ms`.
         package var tombstoneRetention: Duration
-        /// True while the topic has no failover cut yet, that is, no offsets at which a failover could end its logs.
-        /// Until the first cut, no failover can depend on the copied records.
+        /// True during the initial copy of the topic. The initial copy lasts until the mirror has stored the first set
+        /// of offsets at which a failover could end the topic's logs. During the initial copy, the mirror is allowed to
+        /// skip records that the source cluster has already deleted.
         package var isInitialCopy: Bool
         /// True if the local log has no records. It then does not matter if the mirror misses a tombstone, because the
         /// tombstone could not delete any local record.
@@ -75,16 +76,17 @@ package struct PartitionCopy {
     /// The largest number of producers in `inputTopics`. At this limit, the entry with the lowest producer ID is
     /// dropped.
     static let inputProducersMax = 10_000
-    /// The maximum number of entries in `lagSamples`. The mirror adds at most one sample per `lagSampleInterval`, and
-    /// drops new samples while the list is full. In place of a dropped sample, the mirror uses an older sample, so it
-    /// overestimates its lag.
+    /// The maximum number of entries in `lagSamples`. Each entry is a high watermark of the source partition and the
+    /// time at which the mirror saw it. The mirror adds at most one entry per `lagSampleInterval`, and adds none while
+    /// the list is full. Missing entries can only make the reported lag too high.
     private static let lagSamplesMax = 600
     private static let lagSampleInterval = Duration.seconds(1)
-    /// If the mirror lags by at least this much, it assumes that the source cluster's compaction may have removed
-    /// tombstones that the mirror has not copied yet.
+    /// The lag from which the mirror checks whether it has missed tombstones. The source cluster's compaction can
+    /// remove a tombstone before a lagging mirror has copied it.
     ///
-    /// This limit applies even if the topic's `delete.retention.ms` is much longer. Someone could have lowered that
-    /// config for a while without the mirror noticing.
+    /// The source keeps tombstones for `delete.retention.ms`, which is usually much longer than this limit. The mirror
+    /// does not rely on that config alone, because someone could have lowered it temporarily without the mirror
+    /// noticing.
     private static let trustedLagMax = Duration.seconds(2)
 
     package let partition: TopicPartition
@@ -127,9 +129,9 @@ package struct PartitionCopy {
     /// Fetch response that reported the high watermark. Once the mirror has copied all records below an entry's
     /// `offset`, it sets `caughtUpTime` to that entry's `time`.
     private var lagSamples: [(offset: Offset, time: Timestamp)] = []
-    /// If the source cluster deletes records before they are copied, the mirror skips their offsets. This property
-    /// holds the position that the copy had reached before it skipped. It is nil if no offsets were skipped, or once
-    /// the local log has advanced past the skipped offsets.
+    /// The mirror's position in the source partition just before it skipped a range of offsets. The mirror skips
+    /// offsets if the source cluster has deleted their records before they were copied. The value is reset to nil when
+    /// the mirror fills the resulting gap in the local log.
     private var beforeSkip: LogProgress?
 
     /// Creates the state machine that continues to copy a partition from the end of the local log.
@@ -160,10 +162,11 @@ package struct PartitionCopy {
 
     // MARK: Cuts
 
-    /// A counter that increases whenever the high watermarks that the mirror has read from the source partition become
-    /// unsafe as truncation points for a failover. For example, a compaction of the source log makes them unsafe.
+    /// A counter that tells the mirror when to discard the high watermarks that it has read from the source partition.
+    /// The mirror uses these high watermarks to choose the offset at which a failover would truncate the log. An
+    /// increase of the counter invalidates them, for example after the source log was compacted.
     ///
-    /// The value is nil while the mirror cannot choose any truncation point. That is the case in these situations:
+    /// The value is nil while the mirror cannot choose such an offset, which is the case in these situations:
     ///
     /// - The last copied batch has not been compared with the source log yet.
     /// - Copying has failed.
@@ -177,10 +180,10 @@ package struct PartitionCopy {
     /// The ended transactions that `forgetTransactions` has not removed yet, followed by the open transactions.
     package var transactions: [TransactionPart] { endedTransactions + tracker.transactions }
 
-    /// Forgets the transactions whose markers are below `offset`.
+    /// Forgets the ended transactions whose commit or abort markers are below `offset`.
     ///
-    /// The mirror uses transactions to compute the offsets at which a failover would truncate the logs. The caller must
-    /// ensure that this computation no longer needs the forgotten transactions.
+    /// The mirror remembers the partition's transactions so that a failover does not truncate the log in the middle of
+    /// a transaction. The caller must ensure that the forgotten transactions are no longer needed for that purpose.
     package mutating func forgetTransactions(endingBelow offset: Offset) {
         endedTransactions.removeAll { $0.markerOffset ?? offset < offset }
     }
@@ -188,11 +191,11 @@ package struct PartitionCopy {
     /// The group offsets that the mirror has read so far, if the partition belongs to `__consumer_offsets`.
     package var offsetsSnapshot: OffsetsSnapshot { OffsetsSnapshot(tracker: tracker) }
 
-    /// Collects what `tracker` has learned from the batches that the mirror has copied:
+    /// Processes the transactions and offset commits that `tracker` has found in the copied batches:
     ///
     /// - Moves the committed and aborted transactions to `endedTransactions`.
-    /// - Records in `inputTopics` the topics for which each producer has committed consumer group offsets.
-    /// - Makes `tracker` apply the group offset commits that it has buffered.
+    /// - Adds to `inputTopics` the topics that each producer consumes, according to its transactional offset commits.
+    /// - Tells `tracker` to update its consumer group offsets with the offset commits that it has buffered.
     private mutating func collectEndedTransactions() {
         for transaction in tracker.transactions {
             if transaction.markerOffset != nil { endedTransactions.append(transaction) }
@@ -293,13 +296,13 @@ package struct PartitionCopy {
         if !read.batches.isEmpty { isLastBatchCompacted = read.endsWithCompactedBatch }
         collectEndedTransactions()
         tracker.confirmedEpoch = fetch.leaderEpoch
-        // If compaction has removed records from the source log, invalidate the source's high watermarks that the
-        // mirror has read so far. A failover would truncate the local log at one of these high watermarks, and could
-        // lose a key. For example:
+        // If compaction has removed records from the source log, increment `generationNumber`. The new number makes the
+        // mirror discard the high watermarks that it has read from the source so far. Otherwise, a failover could
+        // truncate the local log at an old high watermark and lose a key:
         //
         // 1. A key has a record at offset 5, and the mirror reads the high watermark 10.
-        // 2. The key gets a new record at offset 12, and compaction removes offset 5 before the mirror has copied it.
-        // 3. A failover truncates the log at offset 10. No record of the key remains.
+        // 2. The key gets a new record at offset 12. Compaction removes offset 5 before the mirror has copied it.
+        // 3. A failover truncates the local log at offset 10. No record of the key remains.
         if read.hasGaps || isCompacted { generationNumber += 1 }
         if read.hasGaps { noteGap(in: response, rules: rules, now: now) }
         check?.skip(to: response.logStartOffset)
@@ -320,11 +323,11 @@ package struct PartitionCopy {
 
     // MARK: Compaction
 
-    /// Handles an offset gap that compaction has left in the source cluster's log. If the mirror lags far behind, this
-    /// method starts a check for tombstones that compaction removed before the mirror could copy them.
+    /// Handles an offset gap that compaction has left in the source cluster's log.
     ///
-    /// The source keeps tombstones and transaction markers for `delete.retention.ms`. The check starts if the lag is at
-    /// least that long, or at least `trustedLagMax`.
+    /// Compaction can remove tombstones and transaction markers that are older than `delete.retention.ms`, so a lagging
+    /// mirror can miss them. This method starts a check for missed tombstones if the time since the mirror was last
+    /// caught up has reached `delete.retention.ms` or `trustedLagMax`, whichever is shorter.
     private mutating func noteGap(in response: Response, rules: GapRules, now: Timestamp) {
         check?.extendSearch(to: response.highWatermark)
         let trustedLag = min(rules.tombstoneRetention, Self.trustedLagMax)
@@ -386,11 +389,11 @@ package struct PartitionCopy {
                 offset: old.position + Int64(index), leaderEpoch: epoch)
         }
         let end = old.position + Int64(filler.count)
-        // Check that the new abort markers fit between the end of the local log and the source's remaining records.
-        // Each marker takes one offset, and the last marker ends at `end`.
+        // Check that the abort markers do not overlap the source's remaining records. The markers occupy the offsets
+        // from the end of the local log up to, but not including, `end`.
         //
-        // The source's remaining records normally begin at its log start offset (`start`). If `start` lies in the
-        // middle of the first fetched batch, the markers must fit before that batch's base offset.
+        // The source's remaining records normally begin at its log start offset (`start`). But the first fetched batch
+        // can begin before `start`. In that case, the markers must fit before that batch.
         let limit =
             batches.isEmpty
             ? start : Offset(Int64(bitPattern: batches.integer(at: 0, as: UInt64.self)))

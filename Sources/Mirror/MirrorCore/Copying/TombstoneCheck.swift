@@ -25,8 +25,8 @@ package struct TombstoneCheck {
     /// The maximum number of entries in `removed`. If `removed` is full, a further pass over the log checks the
     /// remaining records.
     private let keysMax: Int
-    /// The local records that compaction has removed in the source cluster, and for which no later local record with
-    /// the same key has been found yet.
+    /// The records that the local log still has, but that compaction has removed from the source cluster's log. A
+    /// record leaves this collection when the check finds a later local record with the same key.
     private var removed = LatestValues()
     /// The end offset of the records that the current pass over the log checks.
     private var passEnd: Offset
@@ -107,8 +107,11 @@ package struct TombstoneCheck {
         return offsets
     }
 
-    /// Returns the current result of the check for missed tombstones. If a pass over the log has ended without a final
-    /// result, this method starts the next pass.
+    /// Returns whether the local log lacks a tombstone that was written in the source cluster, or `.pending` if that is
+    /// not known yet.
+    ///
+    /// The check may have to scan the log several times. If a scan has ended without an answer, this method starts the
+    /// next scan.
     package mutating func conclude() -> Verdict {
         guard position >= passEnd, removed.isEmpty || position >= searchEnd else { return .pending }
         let first = removed.firstRetainedOffset

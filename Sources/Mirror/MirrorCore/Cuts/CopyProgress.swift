@@ -5,16 +5,18 @@ package import Model
 /// The progress of the mirror in copying one partition. The mirror's coordinator uses this progress to choose the
 /// partition's failover cut, which is the offset at which a failover would end the log.
 package struct CopyProgress {
-    /// A partition counts as lagging if its copy is at least this far behind the source cluster. The mirror's
-    /// coordinator regularly chooses, for each partition, the offset to which a failover would truncate the copy. The
-    /// coordinator postpones that choice for a lagging partition, so that the other partitions do not have to wait.
+    /// A partition counts as lagging if its copy is at least this far behind the source cluster.
+    ///
+    /// The mirror's coordinator regularly chooses the offsets to which a failover would truncate the copies. Before it
+    /// chooses, it waits briefly for the copies to catch up. It does not wait for a lagging partition, because that
+    /// would delay the choice for all other partitions.
     package static let lagMax = Duration.seconds(2)
 
-    /// A counter that tells the mirror when to discard the high watermarks that it has read from the source partition
-    /// (see `PartitionCopy.generation`).
+    /// A counter that increases when the mirror must discard the high watermarks that it has read from the source
+    /// partition, for example after a compaction of the source log (see `PartitionCopy.generation`).
     ///
-    /// The mirror uses these high watermarks to compute the offset at which a failover would end the log. If the
-    /// counter changes, the mirror must read them again. The value is nil while the mirror cannot compute that offset.
+    /// The mirror chooses one of these high watermarks as the offset to which a failover would truncate the copy. The
+    /// value is nil while the mirror cannot make that choice, for example because copying has failed.
     let generation: Int64?
     let position: Offset
     /// The offset below which the destination has committed the copied batches.

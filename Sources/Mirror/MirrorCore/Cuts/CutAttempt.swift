@@ -1,14 +1,12 @@
 package import BackupCore
 package import Model
 
-/// One attempt to find failover offsets (a *cut*): one end offset for each partition, chosen so that a failover splits
-/// no transaction. An attempt has three steps:
+/// One attempt to find a *cut*: a set of end offsets, one for each partition, at which a failover splits no
+/// transaction. An attempt has three steps:
 ///
-/// 1. The attempt records the source's group offsets and log start offsets, and how far the mirror has copied each
-/// partition.
-/// 2. The mirror's coordinator reads all high watermarks of the source several times, and adds each result to the
-/// attempt.
-/// 3. When the mirror has copied the partitions up to these high watermarks, the cut can be computed.
+/// 1. Store the source's group offsets and log start offsets, and the mirror's position in each partition.
+/// 2. Read the source's high watermarks several times, and store the result of each read.
+/// 3. Wait until the mirror has copied the records up to the stored high watermarks, and then compute the cut.
 package struct CutAttempt {
     /// The source cluster's consumer group offsets. The mirror reads them before it reads any high watermark for this
     /// attempt.
@@ -22,9 +20,11 @@ package struct CutAttempt {
     }
 
     struct HighWatermarkReading {
-        /// The producers for which the source cluster's transaction coordinators had no markers left to write (see
-        /// `ConsistentCut`). The mirror reads the high watermarks repeatedly. It must collect this set between two
-        /// reads: after the previous read has completed, and before it requests `highWatermarks`.
+        /// The producers for which the source cluster's transaction coordinators had no commit or abort markers left to
+        /// write (see `ConsistentCut`).
+        ///
+        /// The order of the requests matters. The mirror must first finish its previous read of the high watermarks,
+        /// then query the coordinators for this set, and only then request the values in `highWatermarks`.
         let producersWithoutPendingMarkers: Set<ProducerID>
         let highWatermarks: [TopicPartition: Offset]
     }
@@ -37,27 +37,28 @@ package struct CutAttempt {
     let sourcePartitions: Set<TopicPartition>
     let groupOffsets: GroupOffsets
     let logStarts: [TopicPartition: Offset]
-    /// The partitions for which this attempt can still compute a failover offset (the offset at which a failover would
-    /// end the log). Each entry holds two values from the start of the attempt:
+    /// The state of each partition at the start of this attempt. The attempt can compute a failover offset (the offset
+    /// at which a failover would end the log) only for the partitions that are still listed here.
     ///
-    /// - `generation` is the counter `PartitionCopy.generation`. The mirror increments that counter to invalidate the
-    ///   high watermarks that it has read so far, for example after the source log was compacted.
+    /// - `generation` is the value of `PartitionCopy.generation`. If that counter changes later, for example after a
+    ///   compaction of the source log, the attempt's high watermarks for the partition are invalid.
     /// - `position` is the offset up to which the mirror had copied the partition.
     private var copies: [TopicPartition: (generation: Int64, position: Offset)] = [:]
     private(set) var readings: [HighWatermarkReading] = []
     /// The sequence number of this `CutAttempt`. `CutHistory` numbers the attempts in ascending order.
     var number = 0
-    /// True if this attempt's result depends on an assumption about the network delay to the source cluster.
+    /// True if the failover offsets that this `CutAttempt` computes depend on an assumption about the network delay to
+    /// the source cluster. Failover offsets are the offsets at which a failover would end the logs.
     ///
     /// The mirror must know in which order the source brokers executed its requests for the high watermarks. If the
-    /// requests overlap in time, the mirror infers that order from their send and receive times. To do so, it assumes
+    /// requests overlap in time, the mirror infers the order from their send and receive times. This inference assumes
     /// that no round trip is much faster than the recently measured round trips (see `PipelinedReadings`).
     package var assumesLinkDelay = false
-    /// The source cluster's high watermarks just before the mirror last verified its cached metadata. In that
-    /// verification, all source brokers reported the same partitions and leaders.
+    /// The source cluster's high watermarks as of the mirror's last metadata check. In that check, the mirror first
+    /// read these high watermarks, and then verified that all source brokers report the same partitions and leaders.
     ///
-    /// The value is nil if this attempt cannot rely on an earlier verification. The mirror must then verify the
-    /// metadata again, after this attempt has read the high watermarks.
+    /// The value is nil if no earlier check is still valid for this `CutAttempt`. In that case, the mirror must read
+    /// the current high watermarks and then check the metadata again.
     package var confirmedHighWatermarks: [TopicPartition: Offset]?
 
     package init(
@@ -79,8 +80,9 @@ package struct CutAttempt {
     package var partitions: [TopicPartition] { copies.keys.sorted() }
     package var readingCount: Int { readings.count }
 
-    /// Adds the result of one request for the source cluster's high watermarks. If a partition's high watermark is
-    /// missing or has decreased, this method removes the partition from this `CutAttempt`.
+    /// Records the result of one request for the source cluster's high watermarks. The mirror uses these results to
+    /// compute the offset at which a failover would end each log. If a partition's high watermark is missing or has
+    /// decreased, this attempt computes no such offset for the partition.
     ///
     /// - Parameter producersWithoutPendingMarkers: The producers that had no pending commit or abort markers, according
     ///   to the source's transaction coordinators. The caller must have queried the coordinators after the previous
@@ -98,14 +100,15 @@ package struct CutAttempt {
                 highWatermarks: highWatermarks))
     }
 
-    /// Returns true if the mirror must check that its cached list of the source cluster's partitions and leaders is
-    /// still correct. The mirror does this after it has read the high watermarks, by requesting the metadata from all
-    /// source brokers. With an outdated list, the mirror could miss a transaction's writes to a new partition.
+    /// Returns true if the mirror must ask all source brokers whether its cached list of partitions and leaders is
+    /// still correct. With an outdated list, the mirror could miss a transaction's writes to a new partition. The
+    /// mirror performs this check after it has read the high watermarks.
     ///
     /// The check is needed in these cases:
-    /// - There is no earlier check that this attempt can rely on.
-    /// - A transaction may have been open since the last check.
-    /// - The mirror lags behind in some partition. The uncopied records might belong to a transaction.
+    /// - The list has not been checked yet, or the last check is no longer valid.
+    /// - A transaction might have been open since the last check.
+    /// - The mirror has not copied all records of some partition, and the remaining records might belong to a
+    ///   transaction.
     package func needsConfirmation(progress: [TopicPartition: CopyProgress]) -> Bool {
         confirmedHighWatermarks == nil
             || progress.contains {
@@ -117,9 +120,9 @@ package struct CutAttempt {
     /// Returns true if `partition` may have had an open transaction since the mirror last verified its cached metadata
     /// with the source brokers.
     ///
-    /// The cached metadata may be outdated: the source cluster may have added a partition or elected a new leader. If
-    /// the transaction also wrote to such a partition, the high watermarks that the mirror has read could miss these
-    /// writes.
+    /// The mirror must then verify the metadata again. An open transaction can also write to a partition that is new or
+    /// has a new leader. With outdated metadata, the mirror would not read that partition's current high watermark, and
+    /// could miss those writes.
     private func hasUnconfirmedTransactions(in partition: TopicPartition, _ copy: CopyProgress)
         -> Bool
     {
@@ -149,23 +152,23 @@ package struct CutAttempt {
         }
     }
 
-    /// Whether the mirror has copied enough of a partition, so that this `CutAttempt` can choose the offset at which a
-    /// failover would end the partition's log.
+    /// The progress of copying one partition from the source cluster. This `CutAttempt` needs the partition to be
+    /// copied up to the source's high watermark. Only then can the attempt choose the offset at which a failover would
+    /// truncate the partition's log.
     enum Status {
-        /// The destination cluster has copied and committed the partition's records up to the source's high watermark.
-        /// This `CutAttempt` uses the latest high watermark that it has read.
+        /// The destination cluster has copied and committed all records below the source partition's high watermark, as
+        /// this `CutAttempt` last read it.
         case reached
         case behind
-        /// This `CutAttempt` cannot provide the offset at which a failover would truncate the partition's log. The
-        /// possible reasons are:
+        /// This `CutAttempt` cannot choose a failover offset for the partition, for one of these reasons:
         ///
         /// - The mirror could not read the source partition.
         /// - When the attempt began, the mirror had not yet compared the local log with the source cluster's log.
-        /// - Since the attempt began, the mirror has found a gap in the source partition's offsets.
-        /// - Since the attempt began, the local partition has got a new leader, which has taken over the copying.
-        /// - The partition may have had an open transaction since the mirror last verified its cached source metadata.
-        ///   That transaction could also have written to a partition or leader that the mirror does not know yet (see
-        ///   `hasUnconfirmedTransactions`).
+        /// - During the attempt, the mirror found a gap in the source partition's offsets.
+        /// - During the attempt, a new leader of the local partition took over the copying.
+        /// - The partition may have had an open transaction since the mirror last verified its cached metadata of the
+        ///   source cluster. If that metadata is outdated, the mirror could miss the transaction's writes to other
+        ///   partitions (see `hasUnconfirmedTransactions`).
         case invalid
     }
 
@@ -177,12 +180,12 @@ package struct CutAttempt {
         return copy.committedEnd >= end ? .reached : .behind
     }
 
-    /// Returns true if the mirror has not yet copied `partition` up to the source high watermark that this `CutAttempt`
-    /// has read.
+    /// Returns true if this attempt is still waiting for the mirror to copy `partition` up to the high watermark that
+    /// the attempt has read from the source cluster.
     ///
-    /// Returns false if that high watermark has become invalid, because there is then no reason to wait for the
-    /// copying. A change of `copy.generation` signals an invalid high watermark. A nil `copy.generation` does not count
-    /// as a change, because it is temporarily nil after each reconnection.
+    /// The attempt stops waiting if `copy.generation` has changed. A change means that a failover can no longer use
+    /// that high watermark, for example because the source has compacted the log. After each reconnection,
+    /// `copy.generation` is briefly nil, which does not count as a change.
     func isPending(for partition: TopicPartition, _ copy: CopyProgress) -> Bool {
         guard let initial = copies[partition]?.generation, copy.generation ?? initial == initial
         else { return false }

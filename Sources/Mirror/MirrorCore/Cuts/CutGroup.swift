@@ -3,16 +3,17 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// A set of partitions whose failover cuts must be computed together, because a transaction can span these partitions
-/// (decision 0501). A failover cut is the offset at which a failover would end a log.
+/// A set of partitions whose failover offsets must be computed together, because a transaction can span these
+/// partitions (decision 0501). A partition's failover offset is the offset at which a failover would end its log.
 ///
-/// A transactional producer *connects* the topics to which it has written and the topics for which it has committed
-/// group offsets. Connected topics form one group. Each partition of any other topic forms a group of its own.
+/// Two topics are in the same `CutGroup` if one transactional producer has used both topics. A producer uses a topic by
+/// writing to it or by committing consumer offsets for it. If no transactional producer has used a topic, each of its
+/// partitions is a separate `CutGroup`.
 struct CutGroup {
     /// The topics in the order of their names.
     var topics: [MirroredTopic]
-    /// The only partition of this `CutGroup`, or nil if the `CutGroup` consists of all partitions of `topics`. A
-    /// partition forms a `CutGroup` by itself if no transactional producer uses its topic.
+    /// Nil if the group consists of all partitions of `topics`. Otherwise, the group consists of only this partition.
+    /// Such single-partition groups are used for topics that no transactional producer uses.
     var partition: TopicPartition?
     var producers: Set<ProducerID> = []
 

@@ -14,14 +14,15 @@ package import Model
 /// The history exists only in memory. A new coordinator starts with an empty history, but the failover offsets in the
 /// cluster metadata remain valid.
 package struct CutHistory {
-    /// Records when a partition's failover offset was last computed. The failover offset is the offset at which a
-    /// failover would end the partition's log.
+    /// Information about the latest computation of a partition's failover offset. A failover truncates the mirror's
+    /// copy of the partition to that offset.
     struct Completion {
-        /// The sequence number of the `CutAttempt` from which the mirror last computed the offset at which a failover
-        /// would truncate this partition. A `CutAttempt` is one reading of the source cluster's high watermarks.
+        /// The sequence number of the `CutAttempt` that produced this partition's current failover offset. A
+        /// `CutAttempt` is one reading of the source cluster's high watermarks. The failover offset is the offset to
+        /// which a failover would truncate the log.
         ///
-        /// The next computation uses only attempts with a higher number. An older attempt could lower the offset, and a
-        /// failover would then lose a transaction that it currently keeps.
+        /// The mirror computes the next failover offset only from newer attempts. An older attempt could lower the
+        /// offset, so that a failover would lose a transaction that it currently keeps.
         let number: Int
         /// The time up to which a failover would preserve the source partition's data, or nil if that time is unknown.
         /// A failover may lose records that were written to the source cluster after this time.
@@ -32,23 +33,24 @@ package struct CutHistory {
     /// these requests for partitions that it has not copied completely.
     struct Description {
         var producers: Set<ProducerID>?
-        /// Indicates how recent `producers` is. When the DescribeProducers result arrives, this property is set to the
-        /// sequence number of the latest reading of the source cluster's high watermarks (`CutAttempt.number`).
+        /// Indicates how recent `producers` is. The mirror numbers its snapshots of the source cluster's high
+        /// watermarks (`CutAttempt.number`). This value is the number of the last snapshot that the mirror took before
+        /// it received `producers`.
         var attemptNumber = 0
         /// The time of the first failed request since the last successful request.
         var failingSince: Instant?
     }
 
-    /// The maximum number of starting points that the mirror tries when it searches for failover offsets that split no
-    /// transaction. Each starting point is a stored snapshot of the source cluster's offsets (`CutAttempt`). The mirror
-    /// tries the newest snapshot first, and stops at the first success.
+    /// The maximum number of snapshots of the source cluster's offsets (`CutAttempt`) from which the mirror tries to
+    /// compute failover offsets that split no transaction. The mirror tries the snapshots from newest to oldest, and
+    /// stops at the first success.
     static let startsMax = 6
-    /// The size limits of the history, which stores snapshots of the source cluster's offsets (`CutAttempt`).
-    /// `attemptsMax` limits the number of snapshots. `entriesMax` limits the total number of partitions and group
-    /// offsets in all snapshots.
+    /// Limits on the stored snapshots of the source cluster's offsets (`CutAttempt`). `attemptsMax` is the maximum
+    /// number of snapshots. `entriesMax` is the maximum number of partition entries and consumer group offsets in all
+    /// snapshots together.
     ///
-    /// While a limit is exceeded, the history removes the snapshot whose two neighbors are closest in time. It never
-    /// removes the newest few snapshots (`startsMax`).
+    /// To stay within the limits, the history removes the snapshots whose removal leaves the smallest gaps in time. It
+    /// always keeps the newest `startsMax` snapshots.
     package static let attemptsMax = 300
     private static let entriesMax = 250_000
 
@@ -63,9 +65,10 @@ package struct CutHistory {
 
     /// A warning for the operator that a failover could split a transaction, or nil.
     ///
-    /// The mirror sometimes has to assume that the network delays to all source brokers are nearly equal (see
-    /// `PipelinedReadings`). The warning is present if the mirror has recently relied on that assumption to compute the
-    /// offsets at which a failover would end the logs.
+    /// To find failover offsets that split no transaction, the mirror must know the order in which the source brokers
+    /// executed its requests. If the requests overlap in time, the mirror infers that order by assuming nearly equal
+    /// network delays to all brokers (see `PipelinedReadings`). The warning is present if any of the stored `attempts`
+    /// relies on this assumption.
     package var linkDelayWarning: String? {
         guard attempts.contains(where: \.assumesLinkDelay) else { return nil }
         return
@@ -96,9 +99,9 @@ package struct CutHistory {
         attempts.removeFirst(max(0, (firstPending ?? attempts.count - 1) - Self.startsMax))
         let fitting = Self.entriesMax / max(attempt.entryCount, 1)
         while attempts.count > max(min(fitting, Self.attemptsMax), Self.startsMax + 2) {
-            // The history holds too many snapshots of the source's high watermarks. Remove the snapshot whose removal
-            // leaves the smallest gap in time. Never remove the newest `startsMax` snapshots, because computing the
-            // failover offsets can require several consecutive snapshots.
+            // `attempts` holds too many snapshots of the source cluster's high watermarks. Remove the snapshot whose
+            // two neighbors are closest in time. Always keep the newest `startsMax` snapshots, because the mirror can
+            // need several consecutive snapshots to find offsets at which a failover splits no transaction.
             let spans = (1..<attempts.count - Self.startsMax).map {
                 (index: $0, span: attempts[$0 + 1].time - attempts[$0 - 1].time)
             }
@@ -108,8 +111,9 @@ package struct CutHistory {
 
     /// Stores the transactional producers that DescribeProducers has returned for the source cluster's partitions.
     ///
-    /// The history treats the result as more recent than its latest snapshot of the source's high watermarks. The
-    /// caller must therefore add that snapshot with `append` before it sends the DescribeProducers requests.
+    /// The caller must first add a snapshot of the source's high watermarks with `append`, then send the
+    /// DescribeProducers requests, and then call this method. The order matters because this method records `producers`
+    /// as being newer than the last added snapshot.
     ///
     /// - Parameter requested: The partitions in the requests. If a requested partition is missing from `producers`, the
     ///   request for that partition has failed.
@@ -135,13 +139,16 @@ package struct CutHistory {
     /// must never compute new offsets from older high watermarks.
     package mutating func recordStored(_ cut: MirrorCut) {
         completions.merge(cut.attempts) { $1 }
-        // Discard the DescribeProducers results for the partitions in `cut.dataEnds`. The mirror has caught up with the
-        // source cluster in these partitions, so the local logs now show which producers have written to them.
+        // Discard the DescribeProducers results for the partitions in which the mirror has caught up with the source
+        // cluster (the keys of `cut.dataEnds`). The mirror needs these results only to learn which producers have
+        // written the records that it has not copied yet.
         for partition in cut.dataEnds.keys { descriptions[partition] = nil }
     }
 
-    /// Records that `topics` stayed unchanged in the source cluster until `time`. The failover offsets that the mirror
-    /// has already stored for these topics were therefore still current at `time`.
+    /// Records that `topics` did not change in the source cluster until `time`.
+    ///
+    /// The mirror has already stored the offsets at which a failover would end the logs of these topics. No records
+    /// have been added since, so this method marks the stored offsets as up to date as of `time`.
     package mutating func recordUnchanged(of topics: [MirroredTopic], until time: Timestamp) {
         let ids = Set(topics.map(\.id))
         for (key, completion) in completions where ids.contains(key.topicID) {
@@ -150,23 +157,24 @@ package struct CutHistory {
         }
     }
 
-    /// Records that the request to store `cut` has failed. `cut` holds the offsets at which a failover would end the
-    /// logs.
+    /// Records that the request to store new failover offsets (`cut`) has failed. These are the offsets at which a
+    /// failover would truncate the logs.
     ///
-    /// The controller may have stored `cut` despite the failure, and the next offsets must not be older than the stored
-    /// offsets. This method ensures that the mirror computes the next offsets from a newer snapshot of the source
-    /// cluster's high watermarks (`CutAttempt`).
+    /// The controller may have stored `cut` despite the failure, and stored failover offsets must never move backwards.
+    /// This method therefore ensures that the next failover offsets are computed from source high watermarks that were
+    /// read later than those used for `cut`.
     package mutating func recordUnconfirmed(_ cut: MirrorCut) {
         for (key, completion) in cut.attempts {
             completions[key] = Completion(number: completion.number, time: completions[key]?.time)
         }
     }
 
-    /// Returns the offset at which the oldest stored snapshot of a partition's consumer group offsets was taken.
-    /// Returns nil if no snapshot of the partition is stored.
+    /// Returns the lowest offset of `partition` that the mirror still needs. The mirror can forget the transactions
+    /// that ended below this offset.
     ///
-    /// The mirror no longer needs the transactions that ended below the returned offset, and can remove them from
-    /// memory.
+    /// While the mirror reads the partition, it stores snapshots of the consumer group offsets that it has read so far.
+    /// The result is the mirror's read position at the time of the oldest stored snapshot, or nil if no snapshot is
+    /// stored.
     ///
     /// - Parameter partition: A partition of the source cluster's `__consumer_offsets`.
     package func firstNeededOffset(of partition: TopicPartition) -> Offset? {

@@ -3,20 +3,21 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// Selects the new offsets at which a failover of a mirror would end the logs (decision 0501).
+/// Computes a mirror's next failover offsets, which are the offsets at which a failover would truncate the mirrored
+/// logs (decision 0501).
 ///
-/// The mirror regularly reads the source cluster's high watermarks, and stores the results as `CutAttempt` values. A
-/// `CutAttempt` becomes usable once the mirror has copied all records up to its high watermarks. This type computes the
-/// offsets from the newest usable `CutAttempt`. It does so separately for each `CutGroup`, which is a set of partitions
-/// that share transactions.
+/// The mirror regularly takes a snapshot of the source cluster's high watermarks (`CutAttempt`). This type computes the
+/// failover offsets from the newest snapshot whose records the mirror has completely copied.
+///
+/// Partitions that share transactions form a `CutGroup`. The computation runs separately for each group.
 package struct CutSelection {
     /// The reason why the mirror cannot select new failover offsets for a set of partitions (`CutGroup`).
     package enum Obstacle: Equatable {
         /// The destination has not committed this partition's records up to the high watermark that was read from the
         /// source cluster.
         case behind(TopicPartition)
-        /// The mirror cannot compute this partition's failover offset from its latest reading of the source cluster's
-        /// offsets. For example, the source partition was unreadable. `CutAttempt.Status.invalid` lists the causes.
+        /// The mirror's latest attempt to read this partition's high watermark from the source cluster gave no usable
+        /// result. For example, the source partition was unreadable. `CutAttempt.Status.invalid` lists all causes.
         case invalid(TopicPartition)
         /// The partition's high watermark in the source cluster is below the failover offset that the mirror has
         /// already stored. The failover offset is the offset at which a failover would truncate the log.
@@ -24,28 +25,26 @@ package struct CutSelection {
         /// The mirror cannot decide yet whether a failover would keep this producer's transaction. The source cluster's
         /// high watermarks must be read again first.
         case undecided(TopicPartition, ProducerID)
-        /// The mirror does not know which transactional producers have written to this partition. A transaction in the
-        /// other partitions may therefore include this partition too.
+        /// The mirror does not know which transactional producers have written to this partition. So the mirror cannot
+        /// tell whether a transaction that it has seen elsewhere also has records in this partition.
         case unknownProducers(TopicPartition)
-        /// The mirror is not copying this topic, for example because the topic has failed. This blocks all topics that
-        /// can share a transaction with this topic: the mirror cannot advance the offsets at which a failover would end
-        /// their logs. A topic that the operator has paused blocks no other topics.
+        /// The mirror is not copying this topic, for example because of an error. A transaction can span this topic and
+        /// other topics, so the mirror also stops advancing the failover offsets of those other topics. (A failover
+        /// truncates the logs to these offsets.) This case does not apply to a topic that the operator has paused.
         case notCopied(MirroredTopic)
     }
 
-    /// How long an unreadable source partition holds back the failover offsets of all topics that have transactions.
-    /// The failover offsets are the offsets at which a failover would truncate the logs. The mirror cannot advance them
-    /// safely, because any transaction might also have written to the unreadable partition.
+    /// How long the mirror waits for an unreadable source partition before it advances the failover offsets of other
+    /// topics. Failover offsets are the offsets at which a failover would truncate the logs.
     ///
-    /// After this period, the mirror assumes that it already knows all producers of the unreadable partition. It then
-    /// holds back only the topics to which these producers write.
+    /// Any transaction might have written to the unreadable partition. During this period, the mirror therefore
+    /// advances the failover offsets of no topic that has transactions. After this period, the mirror assumes that only
+    /// the producers that it already knows write to that partition. Only the topics of these producers keep waiting.
     package static let unreadableGracePeriod = Duration.seconds(5)
 
-    /// The reasons why some partitions did not get new failover offsets. A failover offset is the offset at which a
-    /// failover would truncate a partition's log.
-    ///
-    /// The mirror computes these offsets for one group of partitions at a time (`CutGroup`). The list has one reason
-    /// for each group whose computation failed.
+    /// The reasons why the mirror could not compute new failover offsets, which are the offsets at which a failover
+    /// would truncate the logs. The mirror runs one computation for each group of partitions (`CutGroup`). Each failed
+    /// computation adds one reason to this list.
     package private(set) var obstacles: [Obstacle] = []
     /// True if a partition has not been copied up to the newest high watermark of the source yet, but has little lag
     /// and is likely to get there soon.
@@ -60,10 +59,12 @@ package struct CutSelection {
     private var producers: [TopicPartition: Set<ProducerID>] = [:]
     private var partitionWithUnknownProducers: TopicPartition?
     private var found = MirrorCut()
-    /// The results of computing new failover offsets, which are the offsets at which a failover would end the logs.
+    /// The results of computing new failover offsets, which are the offsets to which a failover would truncate the
+    /// logs.
     ///
-    /// - The key is an index in `history.attempts`. It identifies the snapshot of the source cluster's offsets that the
-    ///   computation used.
+    /// Each computation uses one set of high watermarks that the mirror has read from the source cluster. The
+    /// dictionary key is the index of that set in `history.attempts`. The value has two fields:
+    ///
     /// - `partitions` are the partitions that got new failover offsets.
     /// - `offsetTransactions` are the transactions in `__consumer_offsets` that a failover would keep.
     private var completed:
@@ -96,8 +97,9 @@ package struct CutSelection {
         }
     }
 
-    /// Returns the newly chosen offsets at which a failover would end the logs. The result also has the matching
-    /// committed offsets of the source cluster's consumer groups.
+    /// Returns the result of this selection. For each selected partition, the result has the new offset at which a
+    /// failover would truncate the mirrored log. It also has the offsets that the source cluster's consumer groups have
+    /// committed for these partitions.
     package func makeCut() -> MirrorCut {
         var cut = found
         for (index, (partitions, transactions)) in completed {
@@ -164,13 +166,14 @@ package struct CutSelection {
             guard let since = description?.failingSince, now - since >= Self.unreadableGracePeriod
             else { return true }
             guard let state = states[partition.topic], state.phase != .paused else { return false }
-            // DescribeProducers has been failing for this partition for longer than the grace period. Stop waiting for
-            // a response, and assume that the mirror already knows all of the partition's producers. That assumption is
-            // not made in two cases:
+            // DescribeProducers has been failing for this partition for at least `unreadableGracePeriod`. Stop waiting
+            // for a response, and assume that the mirror already knows all of the partition's producers. However, keep
+            // waiting in two cases:
             //
-            // - The source topic is new: it was created after the mirror last computed the offsets for a failover.
-            // - The topic has transactions, but the mirror knows nothing about this partition's producers, either from
-            //   copied records or from an earlier DescribeProducers response.
+            // - The source topic was created after the mirror last computed the offsets at which a failover would
+            //   truncate the logs.
+            // - The topic has transactions, and the mirror has no information about this partition's producers. It has
+            //   neither copied records from the partition nor received an earlier DescribeProducers response.
             let isNew = !state.hasCut && !state.isInFirstCopy
             return isNew
                 || state.hasTransactions && progress[partition] == nil
@@ -204,23 +207,23 @@ package struct CutSelection {
         return complete(established, of: group)
     }
 
-    /// Adds new failover offsets for the `included` topics to this selection. These are the newest offsets at which a
-    /// failover could end the logs without splitting a transaction. The method computes them from the source cluster's
-    /// recent high watermarks (`history.attempts`).
+    /// Computes new failover offsets for the `included` topics, and stores them in `found`. Failover offsets are the
+    /// newest offsets at which a failover could end the logs without splitting a transaction. They are computed from
+    /// the source cluster's recent high watermarks (`history.attempts`).
     ///
-    /// - Parameter group: The partitions that a transaction can span. All `included` topics belong to this group.
+    /// - Parameter group: A set of topics that one transaction can span. It contains all `included` topics.
     /// - Returns: Nil on success, or the reason why no new offsets could be computed.
     private mutating func complete(_ included: [MirroredTopic], of group: CutGroup) -> Obstacle? {
         let members = included.flatMap(group.partitions)
         let last = members.compactMap { history.completions[$0.key]?.number }.max() ?? 0
         let offsetsPartitions = group.producers.isEmpty ? [] : offsetsPartitions(of: group)
         var obstacle: Obstacle?
-        // Go through the attempts from newest to oldest, until `addCut` can compute the failover offsets from an
-        // attempt. An attempt holds high watermarks of the source cluster. It is usable only if the mirror has copied
-        // the partitions up to these high watermarks.
+        // Each element of `history.attempts` holds the source cluster's high watermarks at one time. An attempt is
+        // usable only if the mirror has copied the partitions up to these high watermarks. Try the usable attempts from
+        // newest to oldest, until `addCut` succeeds in computing failover offsets.
         //
-        // `addCut` also needs later high watermarks, to decide which transactions to keep. `window` therefore holds the
-        // current attempt and the usable attempts that directly follow it and have the same partitions.
+        // To decide which transactions to keep, `addCut` also needs newer high watermarks. `window` provides them: it
+        // covers the current attempt and the consecutive newer attempts that are usable and have the same partitions.
         var window: (indexes: Range<Int>, partitions: [TopicPartition])?
         var startCount = 0
         for (index, attempt) in history.attempts.enumerated().reversed() {
@@ -242,9 +245,9 @@ package struct CutSelection {
             (window, startCount) = ((indexes, partitions), startCount + 1)
             if let undecided = addCut(of: partitions, attempts: indexes, producers: group.producers)
             {
-                // These high watermarks yield no failover offsets, so try the next older high watermarks. If the whole
-                // loop fails, the method reports one reason. Prefer the reason from the first failed `addCut` call,
-                // even if an earlier iteration has already set `obstacle`.
+                // `addCut` could not compute failover offsets from this attempt, so continue with the next older
+                // attempt. If all attempts fail, the method returns `obstacle` as the reason. The error of the first
+                // `addCut` call takes priority over any other reason.
                 if startCount == 1 { obstacle = undecided }
                 continue
             }
@@ -264,8 +267,8 @@ package struct CutSelection {
     /// Returns a warning if a failover could keep only part of a transaction, or nil otherwise. This risk exists if the
     /// mirror could not find out which transactional producers have written to one of the source partitions.
     ///
-    /// - Parameter indexes: The entries of `history.attempts` from which the mirror has computed where the failover
-    ///   truncates the logs.
+    /// - Parameter indexes: A range of indexes into `history.attempts`, whose elements are snapshots of the source
+    ///   cluster's high watermarks. The range selects the snapshots that determine where a failover would end the logs.
     private func uncertainty(ofCutAt indexes: Range<Int>) -> String? {
         let last = history.attempts[indexes.upperBound - 1]
         let unread = partitionsToDescribe.first {
@@ -297,18 +300,21 @@ package struct CutSelection {
             case .invalid: return .invalid(partition)
             }
         }
-        // Reject `attempt` if it started from a high watermark below a partition's `storedEnd`, the offset at which a
-        // failover would currently truncate the log. Computing new failover offsets from that high watermark would
-        // require the transactions below `storedEnd`, and the local leaders no longer track these transactions.
+        // A partition's `storedEnd` is its current failover offset: the offset at which a failover would truncate the
+        // log. The local leaders no longer track the transactions below that offset.
+        //
+        // Reject `attempt` if the first high watermark that it read from the source cluster is below `storedEnd`.
+        // Computing new failover offsets from that high watermark would require the transactions that are no longer
+        // tracked.
         return members.first { attempt.readings[0].highWatermarks[$0.name] ?? .none < $0.storedEnd }
             .map { .belowStoredCut($0.name) }
     }
 
-    /// Computes the failover offset of each of `partitions`, and adds these offsets to this selection. A failover
-    /// offset is the offset at which a failover would truncate the partition's log.
+    /// Computes, for each of `partitions`, the offset at which a failover would truncate the log. Adds these offsets to
+    /// this selection.
     ///
-    /// - Parameter indexes: The entries of `history.attempts` that provide the source cluster's high watermarks for the
-    ///   computation.
+    /// - Parameter indexes: A range of indexes into `history.attempts`, which holds snapshots of the source cluster's
+    ///   high watermarks. The computation uses the snapshots in this range.
     /// - Returns: Nil on success, or the reason why the offsets cannot be computed.
     private mutating func addCut(
         of partitions: [TopicPartition], attempts indexes: Range<Int>, producers: Set<ProducerID>

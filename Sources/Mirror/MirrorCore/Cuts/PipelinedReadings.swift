@@ -1,16 +1,16 @@
 package import Model
 
-/// Sorts a mirror's pipelined queries into the order in which the source cluster executed them (decision 0503). A query
-/// asks either for all high watermarks, or for the producers that have no pending transaction markers. Its response is
-/// called a *reading*.
+/// Sorts the responses to a mirror's pipelined queries into the order in which the source cluster executed the queries
+/// (decision 0503). Each response (a *reading*) contains either all high watermarks, or the producers that have no
+/// pending transaction markers.
 ///
 /// The mirror uses the readings to find offsets at which a failover would split no transaction. With version 1 of
-/// Kafka's transaction protocol, this works only if the mirror reads the high watermarks more often than a producer
-/// commits. To read that often, the mirror sends queries at intervals of `spacing`, without waiting for the responses.
+/// Kafka's transaction protocol, the mirror finds such offsets only if it reads the high watermarks more often than a
+/// producer commits. To read that often, the mirror sends a query every `spacing`, without waiting for the responses.
 ///
-/// The source cluster can execute overlapping queries out of order. This type infers the order from the send and
-/// receive times, and drops each reading whose place in the order is uncertain. The inference assumes that no round
-/// trip is more than `margin` faster than the fastest recent round trip.
+/// The source cluster can execute these overlapping queries out of order. This type infers the order from the send and
+/// receive times, and drops each reading whose place in the order is uncertain. It assumes that every round trip takes
+/// at least the shortest recent round-trip time minus `margin`.
 package struct PipelinedReadings {
     package enum Reading {
         case highWatermarks([TopicPartition: Offset])
@@ -44,8 +44,9 @@ package struct PipelinedReadings {
     /// first query and the last query both read the high watermarks.
     package static let readingCount = 9
     package static let spacing = Duration.milliseconds(25)
-    /// The minimum round-trip time to the source cluster at which pipelining the requests is useful. With a shorter
-    /// round trip, sequential requests already read the high watermarks at sufficiently short intervals.
+    /// The minimum round-trip time to the source cluster at which the mirror benefits from pipelining its queries for
+    /// the high watermarks. With a shorter round trip, the mirror reads the high watermarks often enough even if it
+    /// waits for each response before it sends the next query.
     package static let roundTripMin = Duration.milliseconds(30)
     private static let margin = Duration.milliseconds(10)
 
@@ -59,12 +60,12 @@ package struct PipelinedReadings {
         steps.append(Step(reading: reading, sent: sent, received: received))
     }
 
-    /// Returns true if the mirror may have to rely on an assumed network delay to tell in which order the source
-    /// cluster executed the high watermark requests.
+    /// Returns true if the result of `orderedReadings` may depend on an assumption about the network latency.
     ///
-    /// If each request was sent after the previous response had arrived, the order is certain. If requests have
-    /// overlapped, the method `orderedReadings` infers their order from the send and receive times. It assumes that no
-    /// round trip is much faster than `shortestRoundTrip`.
+    /// `orderedReadings` determines the order in which the source cluster executed the mirror's requests. That order is
+    /// certain if each request was sent after the previous response had arrived. If requests overlapped,
+    /// `orderedReadings` infers the order from their send and receive times, and assumes that no round trip is much
+    /// faster than `shortestRoundTrip`.
     package func assumesLinkDelay(shortestRoundTrip: Duration) -> Bool {
         let sorted = steps.sorted { $0.sent < $1.sent }
         return shortestRoundTrip > Self.margin
@@ -74,9 +75,9 @@ package struct PipelinedReadings {
     /// Returns the responses to the high watermark requests, in the order in which the source cluster executed the
     /// requests. A response is omitted if its place in that order is uncertain.
     ///
-    /// Between two high watermark requests, the mirror asks the transaction coordinators which producers have no
-    /// pending commit or abort marker. The result pairs these producers with the response to the second of the two
-    /// requests.
+    /// Each element of the result also lists the producers that had no pending commit or abort marker. The transaction
+    /// coordinators reported these producers after the previous element's high watermarks were read, and before this
+    /// element's high watermarks were read.
     package func orderedReadings(shortestRoundTrip: Duration)
         -> [(
             highWatermarks: [TopicPartition: Offset],

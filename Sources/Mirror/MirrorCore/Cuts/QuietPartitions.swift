@@ -10,8 +10,8 @@ package import Model
 package struct QuietPartitions {
     /// A partition counts as quiet once its high watermark has not changed for this long.
     private static let quietPeriod = Duration.seconds(5)
-    /// The backoff after a failed Fetch request for high watermarks. During the backoff, the mirror reads all high
-    /// watermarks with ListOffsets instead. Without the backoff, a source cluster that throttles fetches would delay
+    /// The mirror reads the high watermarks of idle partitions with a Fetch request. If that request fails, the mirror
+    /// uses only ListOffsets for this long. Without this backoff, a source cluster that throttles fetches would delay
     /// every read of the high watermarks.
     private static let failureBackoff = Duration.seconds(30)
 

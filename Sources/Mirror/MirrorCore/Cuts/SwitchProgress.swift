@@ -29,8 +29,11 @@ package struct SwitchProgress {
     /// only when the mirror computes the offsets at which a failover would truncate the logs.
     private var dataEnds: [TopicPartition: Offset] = [:]
     /// The source cluster's log end offset of each partition. The mirror must copy up to these offsets before the
-    /// planned failover can finish. If the source cluster reports several offsets for a partition, the lowest is kept.
-    /// The dictionary is cleared when a source topic turns out to be writable or receives new data.
+    /// planned failover can finish. The mirror reads the offsets repeatedly, and keeps the lowest value for each
+    /// partition.
+    ///
+    /// The offsets are final only once the source topics are read-only. The dictionary is therefore cleared if a source
+    /// topic is still writable or receives new data.
     private var sourceEnds: [TopicPartition: Offset] = [:]
 
     /// The source cluster's high watermark of each partition when the planned failover (`--switch`) began.
@@ -73,10 +76,8 @@ package struct SwitchProgress {
     /// Returns true if the source cluster's topics have received no writes for long enough to finish a planned
     /// failover.
     ///
-    /// After a true result, the caller must take these steps in order:
-    ///
-    /// 1. Read the source cluster's log end offsets.
-    /// 2. Compute the offsets at which the failover ends the logs.
+    /// If the result is true, the caller must first read the source cluster's log end offsets. Only after that should
+    /// it compute the offsets to which the failover truncates the mirrored logs.
     package func isQuiet(_ topics: [MirroredTopic], now: Instant) -> Bool {
         let isWritable = topics.contains(where: \.state.areProducersStopped)
         let time = isWritable ? Self.quietTime : Self.fencePropagationDelay

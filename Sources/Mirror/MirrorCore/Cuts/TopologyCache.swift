@@ -14,9 +14,8 @@ package struct TopologyCache {
     /// Determines how often the mirror polls the source cluster with a Metadata request. The poll interval is this
     /// duration multiplied by the number of source partitions, but at most `MirrorSettings.refreshInterval`.
     private static let pollIntervalPerPartition = Duration.milliseconds(5)
-    /// The mirror confirms its cached metadata by sending Metadata requests to all source brokers. The interval between
-    /// two confirmations grows with the size of the source cluster: by this duration for each partition, up to
-    /// `confirmationIntervalMax`.
+    /// Determines how often the mirror sends Metadata requests to all source brokers to verify its cached metadata. The
+    /// interval is this duration multiplied by the number of source partitions, but at most `confirmationIntervalMax`.
     private static let confirmationIntervalPerPartition = Duration.milliseconds(2)
     private static let confirmationIntervalMax = Duration.seconds(2)
 
@@ -26,9 +25,9 @@ package struct TopologyCache {
         /// return the same metadata.
         let highWatermarks: [TopicPartition: Offset]
         let time: Instant
-        /// The consumer group offsets that the mirror fetched from the group coordinators just before it confirmed
-        /// `topology` with all source brokers. The value is nil if the mirror reads the group offsets from
-        /// `__consumer_offsets` instead.
+        /// The source cluster's consumer group offsets, which the mirror fetched just before it verified that all
+        /// source brokers return the same metadata. The value is nil if the mirror reads group offsets from
+        /// `__consumer_offsets` instead of fetching them from the group coordinators.
         let fetchedOffsets: [GroupPartition: GroupOffset]?
     }
 
@@ -41,17 +40,19 @@ package struct TopologyCache {
 
     package init(_ settings: MirrorSettings) { self.settings = settings }
 
-    /// The source cluster's high watermarks, as read just before the mirror last verified that all source brokers
-    /// return the same metadata. The value is nil if the cached metadata has not been verified in this way.
+    /// The source cluster's high watermarks from the last confirmation of the cached metadata, or nil if the metadata
+    /// is unconfirmed.
+    ///
+    /// A confirmation has two steps. The mirror first reads the high watermarks. It then verifies that all source
+    /// brokers return the same metadata.
     package var confirmedHighWatermarks: [TopicPartition: Offset]? { confirmation?.highWatermarks }
 
-    /// Returns true if the cached metadata of the source cluster is recent enough for the consumer group offsets in
-    /// `attempt`. That is the case if these offsets have not changed since the mirror last requested the metadata from
-    /// all source brokers. The result is also true if `attempt` has no offsets from OffsetFetch.
+    /// Returns true if the mirror can use the cached metadata of the source cluster for `attempt`. Returns false if the
+    /// mirror must first request the metadata from all source brokers again.
     ///
-    /// A changed group offset may be part of a transaction, and OffsetFetch does not show whether it is. Such a
-    /// transaction may also have written to a new partition that is missing from the cache. After a false result, the
-    /// mirror must therefore request the metadata from all source brokers again.
+    /// The result is false if `attempt` has read consumer group offsets with OffsetFetch, and these offsets have
+    /// changed since the cache was filled. A transaction may have committed the changed offsets, which OffsetFetch does
+    /// not reveal. The same transaction may have written to a new partition that the cache lacks.
     package func covers(_ attempt: CutAttempt) -> Bool {
         attempt.fetchedOffsets == nil || attempt.fetchedOffsets == confirmation?.fetchedOffsets
     }
@@ -76,11 +77,10 @@ package struct TopologyCache {
         (readTime, self.partitionCount) = (now, partitionCount)
     }
 
-    /// Caches the source cluster's partitions and leaders (`topology`). Call this method after every source broker has
-    /// returned the same `topology`.
+    /// Caches the source cluster's partitions and leaders (`topology`). The caller must first take a snapshot of the
+    /// source cluster's high watermarks, and afterwards verify that every source broker returns the same `topology`.
     ///
-    /// - Parameter attempt: The mirror's latest snapshot of the source cluster's high watermarks. The snapshot must
-    ///   have been complete before the brokers returned `topology`.
+    /// - Parameter attempt: The snapshot of the high watermarks.
     package mutating func recordConfirmation(
         of topology: ClusterTopology, after attempt: CutAttempt, now: Instant
     ) {

@@ -9,8 +9,8 @@ package import Model
 /// A topic without transactions keeps all copied records. A topic with transactions is truncated to its failover cut,
 /// which is a set of end offsets that splits no transaction, unless the operator chooses to keep all copied records.
 package struct FailoverPlan {
-    /// A failover can remove the newest copied records, so that no transaction is split. If these records cover a
-    /// longer period than this limit, the operator must confirm the removal with `--exact`.
+    /// The longest time span of records that a failover can discard without the operator's confirmation (`--exact`). A
+    /// failover discards the newest copied records if keeping them would split a transaction.
     static let discardedPeriodMax = Duration.seconds(5)
     /// The maximum number of topics in the failover's summary, and the maximum number of partitions that the summary
     /// lists for one producer.
@@ -23,14 +23,18 @@ package struct FailoverPlan {
     /// Without a report, the failover truncates the partition to the offset that the mirror last stored in the
     /// metadata, even with `--keep-copied`.
     package private(set) var unreportedPartition: TopicPartition?
-    /// The topics that are known or assumed to lack records of the source cluster. A topic is known to lag if a
-    /// partition leader has seen a source end offset beyond its own log end offset. A topic is assumed to lag if its
-    /// initial copy has begun and is not known to have caught up.
-    private(set) var laggingTopics: Set<TopicID> = []
-    /// Warnings that the failover can lose an application's latest output, with one warning for each affected topic.
+    /// The topics for which the mirror has not copied all records of the source cluster. A topic is in this set in
+    /// either of two cases:
     ///
-    /// The risk exists if the copied group offsets of an input topic are newer than the copied records of an output
-    /// topic. After the failover, the input records then count as processed although their output is missing.
+    /// - A partition's log ends at a lower offset in this cluster than in the source cluster.
+    /// - The mirror has begun to copy the topic for the first time, and a partition's end offset in the source cluster
+    ///   is unknown. The copy is then assumed to be incomplete.
+    private(set) var laggingTopics: Set<TopicID> = []
+    /// One warning for each topic in which the failover could lose an application's latest output.
+    ///
+    /// For example, an application reads topic A and writes its results to topic B. The mirror has copied the
+    /// application's latest offset commit for A, but not yet the matching results in B. After the failover, the
+    /// application does not process that input again, so the results stay missing.
     private var olderCopies: [String] = []
     private let choice: FailoverChoice
     /// The copied data that a failover would remove from each topic with transactions. A failover truncates the logs to
@@ -45,8 +49,8 @@ package struct FailoverPlan {
 
     /// Plans the failover of the `selected` topics.
     ///
-    /// - Parameter progress: The progress reports of the partition leaders. The reports must describe the transactions
-    ///   in the copied records, and must include the ranges of the records' timestamps.
+    /// - Parameter progress: The partition leaders' reports of how far they have copied the source cluster. Request the
+    ///   reports with a `ClusterMirrorQuery` that sets `includesTransactions` and `includesTimestampSpans`.
     package init(
         of selected: [MirroredTopic], by planner: MirrorPlanner, choice: FailoverChoice,
         progress: MirrorProgress, localTime: Timestamp
@@ -57,8 +61,8 @@ package struct FailoverPlan {
             guard state.hasCut else { return nil }
             return state.isInCut ? clock.cutTime : Timestamp(state.cutTimeMs)
         }
-        // Find the possible input topics of applications: the mirrored topics that have committed group offsets. Pair
-        // each topic with the time at which the mirror read these group offsets from the source cluster.
+        // Collect the topics that consumer groups read, each with the time at which its group offsets were copied. The
+        // loop below warns if an application's output topic may be older than the group offsets of its input topic.
         let inputs = planner.mirror.topics.compactMap { topic -> (Identifier, Timestamp)? in
             let hasGroups = !planner.image.mirroredGroupOffsets(of: topic.id).groups.isEmpty
             return hasGroups ? time(ofCut: topic.state).map { (topic.name, $0) } : nil
@@ -94,11 +98,12 @@ package struct FailoverPlan {
         }) {
             unreportedPartition = unreportedPartition ?? missing
         }
-        // If a partition leader does not know the source cluster's end offset, `sourceEndOffset` is negative. In that
-        // case, count the topic as lagging if its initial copy has begun but not finished.
+        // The topic is lagging if any of its partitions ends before the corresponding source partition.
         //
-        // The end offset is unknown if the topic's mirroring is paused or has failed, or if the source has been
-        // unreachable since the leader's election.
+        // The local leader does not always know where the source partition ends. This happens if mirroring is paused or
+        // has failed, or if the source has been unreachable since the leader's election. The leader then reports a
+        // negative `sourceEndOffset`. Such a partition counts as lagging if it has records and the topic's initial copy
+        // is unfinished.
         let isFirstCopy =
             topic.state.isInFirstCopy
             && topic.state.partitions.allSatisfy { $0.sharedEndOffset == 0 }
@@ -112,26 +117,28 @@ package struct FailoverPlan {
             recordExcess(of: topic, reports, cutTime: cutTime, now: now)
             guard choice == .keepCopied else { return }
         } else if topic.name.isRepartitionTopic {
-            // For a Kafka Streams repartition topic, keep the failover offsets that are stored in the metadata. The
-            // failover discards the records beyond these offsets. That is safe, because Kafka Streams resumes from the
-            // consumer group offsets that were stored together with the failover offsets, and produces the discarded
-            // records again. Some of these records may be missing anyway, because Kafka Streams deletes the records
-            // that it has processed.
+            // For a Kafka Streams repartition topic, let the failover truncate the logs at the offsets that the mirror
+            // has stored in the metadata, even if more records were copied. Discarding the extra records is safe. Kafka
+            // Streams resumes from consumer group offsets that were stored together with the truncation offsets, so it
+            // produces the discarded records again.
             return
         }
         for report in reports {
             var cut = topic.state.partitions[Int(report.index)]
-            // Choose where the log ends after the failover. The default is the high watermark, because every possible
-            // new leader has the records below it. With `--keep-copied`, use the log end offset instead. That option
-            // can keep transactional records, so the failover must know which transactions are open at `end`. The
-            // leader's list of open transactions (`report.producers`) is valid only for the log end offset.
+            // Choose where the log ends after the failover:
+            //
+            // - By default, use the high watermark, because every possible new leader has the records below it.
+            // - With `--keep-copied`, the failover may keep transactional records, so it must know which transactions
+            //   are open at `end`. The leader reports the open transactions (`report.producers`) only as of its log end
+            //   offset, so use the log end offset.
             let end = choice == .keepCopied ? report.logEndOffset : report.highWatermark
             guard end > cut.endOffset else { continue }
-            // Extend the part of the log that the failover keeps from `cut.endOffset` to `end`.
+            // Move the offset at which the failover truncates the log forward, from `cut.endOffset` to `end`.
             //
-            // `committedProducerIDs` lists the producers whose transactions are open at `cut.endOffset` and must be
-            // committed by the failover. If such a transaction ends before `end`, remove its producer from the list.
-            // Otherwise, the failover could commit that producer's next transaction, which must be aborted.
+            // The failover commits the open transaction of each producer in `committedProducerIDs`. That list was
+            // computed for the old offset. By `end`, a listed producer may have finished its transaction and started a
+            // new transaction, which the failover must abort. Keep a producer in the list only if its original
+            // transaction is still open.
             let stillOpen = report.producers.filter {
                 (0..<cut.endOffset).contains($0.openTransactionOffset)
             }
@@ -145,8 +152,8 @@ package struct FailoverPlan {
         }
     }
 
-    /// Returns the time up to which a topic's copy has all records of the source cluster, or nil if a leader has not
-    /// measured its lag.
+    /// Returns the time up to which the mirror has copied all records of `topic`. That is `now` minus the largest
+    /// mirroring lag of the topic's partitions. Returns nil if the lag of any partition is unknown.
     private static func copyTime(
         of topic: MirroredTopic, _ progress: MirrorProgress, now: Timestamp
     ) -> Timestamp? {
@@ -161,8 +168,10 @@ package struct FailoverPlan {
     ///
     /// For example, the mirror has copied the input topic's group offsets as of 10:05, but the records of `topic` only
     /// as of 10:00. After a failover, the application resumes at the offsets of 10:05, so five minutes of its output
-    /// stay missing. The warning is only a precaution: the mirror can detect such an application only if the
-    /// application uses transactions.
+    /// stay missing.
+    ///
+    /// The method warns without knowing whether such an application exists, because the mirror cannot detect an
+    /// application that uses no transactions.
     private mutating func compare(
         output topic: Identifier, copiedUntil copyTime: Timestamp,
         with inputs: [(name: Identifier, time: Timestamp)]
@@ -176,9 +185,9 @@ package struct FailoverPlan {
         )
     }
 
-    /// Records how many offsets, and which transactions, a failover with `--exact` would remove from a transactional
-    /// topic. Such a failover truncates the topic's logs to offsets that split no transaction. The operator sees this
-    /// information in the summary of the failover.
+    /// Adds to the failover summary what a failover with `--exact` would remove from a transactional topic: the number
+    /// of offsets, and the affected transactions. `--exact` removes records because it truncates the topic's logs to
+    /// offsets that split no transaction.
     private mutating func recordExcess(
         of topic: MirroredTopic, _ reports: [ClusterMirrorReport.Partition], cutTime: Timestamp?,
         now: Timestamp
@@ -245,9 +254,9 @@ package struct FailoverPlan {
             """
     }
 
-    /// The lines of text that describe the failover to the operator. By default, the lines list the records that the
-    /// failover moves out of the logs (sets aside). With `--keep-copied`, the failover keeps the copied records, so the
-    /// lines list the transactions that may be incomplete.
+    /// The lines of text that tell the operator what the failover does. By default, a failover truncates the mirrored
+    /// logs and saves the removed records separately, and the lines describe these records. With `--keep-copied`, the
+    /// failover keeps the mirrored records in the logs, and the lines list the transactions that may be incomplete.
     package var summary: [String] {
         let unreported = unreportedPartition.map {
             "Partition \($0) has no leader that responds. Even with --keep-copied, every such partition ends at "

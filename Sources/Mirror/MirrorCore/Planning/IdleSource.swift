@@ -3,26 +3,26 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// A snapshot of the source cluster's state, taken when a failover would have lost no records (decision 0520). The
-/// mirror compares later states with this snapshot to detect that the source is idle.
+/// A snapshot of the source cluster's state, taken when the mirror had fully caught up with the source (decision 0520).
+/// The source counts as idle for as long as its state matches this snapshot.
 ///
-/// Normally, the mirror keeps computing the offsets up to which a failover would keep the copied records. While the
-/// source is idle, the mirror skips that work, and polls only for new topics, configs and ACLs. It still notices a
-/// change in a mirrored partition, because the destination's partition leaders keep fetching from the source.
+/// Normally, the mirror keeps recomputing the offsets at which a failover would truncate the mirrored logs. While the
+/// source is idle, the mirror skips that work, and polls only for new topics, configs and ACLs. The mirror still
+/// notices new records, because the destination's partition leaders keep fetching from the source.
 package struct IdleSource {
     package let topology: ClusterTopology
     private let phases: [TopicID: MirrorPhase]
     private let partitions: Set<TopicPartition>
     private let groupOffsets: [GroupPartition: GroupOffset]
 
-    /// Captures the state of the source cluster at `cut`, which holds the offsets at which a failover would end the
-    /// logs. Returns nil in each of these cases:
+    /// Takes a snapshot of the source cluster's state. Returns nil if a failover at `cut` could lose data, or if a
+    /// planned failover is in progress. A failover could lose data in these cases:
     ///
-    /// - A planned failover is in progress.
-    /// - `cut` does not reach the newest high watermark of some copied partition.
+    /// - `cut` is behind the latest high watermark of a source partition.
     /// - `cut` lacks the committed offsets of some consumer groups.
-    /// - `cut` may split a transaction.
+    /// - `cut` might split a transaction.
     ///
+    /// - Parameter cut: The offsets at which a failover would truncate the mirrored logs.
     /// - Parameter topics: All topics of the mirror.
     package init?(at cut: MirrorCut, of topics: [MirroredTopic], in topology: ClusterTopology) {
         partitions = Set(topics.filter(\.state.phase.isCopying).flatMap(\.partitionNames))
@@ -41,14 +41,14 @@ package struct IdleSource {
     /// True if the mirror was copying at least one partition when this state was saved.
     package var hasPartitions: Bool { !partitions.isEmpty }
 
-    /// Returns a metadata update that gives the stored failover offsets a newer timestamp, without changing the
-    /// offsets. Failover offsets are the offsets at which a failover would truncate the mirrored logs.
+    /// Returns a metadata update that marks the stored failover offsets as still current. These are the offsets at
+    /// which a failover would truncate the mirrored logs. The update changes only their timestamp.
     ///
-    /// Returns nil if the source cluster may have changed since these offsets were computed.
+    /// Returns nil if the source cluster might have changed since the offsets were computed.
     ///
-    /// - Parameter progress: The reports of the destination cluster's partition leaders. Each report tells whether a
-    ///   source partition has changed.
-    /// - Parameter queryTime: The time at which the mirror requested the reports.
+    /// - Parameter progress: The copy progress that this cluster's partition leaders have reported. It shows whether
+    ///   any source partition has changed.
+    /// - Parameter queryTime: The time at which the mirror requested `progress`.
     package func renewedCut(
         of topics: [MirroredTopic], _ progress: MirrorProgress, queryTime: Timestamp
     ) -> MirrorCut? {

@@ -49,12 +49,13 @@ extension MirrorPlanner {
     /// Returns the metadata change that updates this cluster's copy of the source cluster's ACLs. Returns nil if the
     /// copy is up to date.
     ///
-    /// A source ACL can have a code that Martlet does not know, such as a new operation. If such an ACL might deny
-    /// access, copying only the other ACLs could grant too much access. This method keeps the ACL in the change, which
-    /// makes the controller reject the whole change.
+    /// A source ACL can use a value that Martlet does not know, such as a new operation. If that ACL might deny access,
+    /// copying only the other ACLs could grant too much access. This method therefore includes the unknown ACL in the
+    /// change, so that the controller rejects the whole change.
     ///
-    /// - Parameter configs: The configs of the source cluster's topics. If the topics have earlier failed over from
-    ///   this cluster to the source cluster, the configs record which ACLs existed at that failover.
+    /// - Parameter configs: The configs of the source cluster's topics. They matter for a topic that once failed over
+    ///   from this cluster to the source cluster. The configs of such a topic record which ACLs existed at the time of
+    ///   that failover.
     package func follow(
         acls all: [ClusterMirrorChange.Acl], configs: [Identifier: SourceTopicConfigs] = [:]
     ) -> ClusterMirrorChange? {
@@ -99,9 +100,13 @@ extension MirrorPlanner {
         let isCopied: Bool
         /// True if the source cluster once had this ACL and has deleted it.
         ///
-        /// The mirror can detect such a deletion only during a failback. For example, cluster A fails over to cluster
-        /// B, and B stores a hash of each of its ACLs. Later, A mirrors the topics back from B. If B has the hash of an
-        /// ACL but lacks the ACL itself, B has deleted that ACL since the failover.
+        /// The mirror can detect such a deletion only during a failback:
+        ///
+        /// 1. This cluster fails over to the other cluster. The other cluster stores a hash of each ACL that the topics
+        /// have at that time.
+        /// 2. Later, this cluster mirrors the topics back, so the other cluster is now the source.
+        /// 3. If the source has the hash of an ACL but not the ACL itself, the source has deleted the ACL since the
+        /// failover.
         let isRevoked: Bool
         /// True if this ACL is a DENY rule that restricts an ALLOW rule that the mirror keeps. The mirror must keep the
         /// DENY rule too, because the ALLOW rule alone would grant more access.
@@ -125,9 +130,9 @@ extension MirrorPlanner {
         image.forEachAcl { id, rule in
             guard !source.contains(rule) else { return }
             let acl = ClusterMirrorChange.Acl(rule)
-            // This local ACL is missing from `acls`, the list from the source cluster. That list has only the ACLs that
-            // the mirror copies (`isRelevant`). An ACL that the mirror does not copy may still exist in the source
-            // cluster, so it must not count as deleted there.
+            // Decide whether the source cluster has deleted this ACL. The ACL is missing from `acls`, but `acls` lists
+            // only those source ACLs that the mirror copies. So the absence proves a deletion only if the mirror would
+            // copy this ACL (`isRelevant`).
             let isRevoked = hashes.contains(acl.stableHash) && isRelevant(acl, scopes)
             found.append(
                 LocalAcl(
@@ -278,8 +283,9 @@ extension ClusterMirrorChange.Acl {
 
     fileprivate var isAllow: Bool { permissionType == AclPermissionType.allow.rawValue }
 
-    /// The text with which all matching names start, or nil if the ACL matches only one name. A pattern of an unknown
-    /// type may match any name.
+    /// The prefix of the resource names that this ACL matches, or nil if the ACL matches exactly one name. The prefix
+    /// is empty for the wildcard `*`. It is also empty for an unknown pattern type, because such an ACL might match any
+    /// name.
     fileprivate var namePrefix: String? {
         patternType == PatternType.prefixed.rawValue ? resourceName.text : isPattern ? "" : nil
     }

@@ -8,8 +8,9 @@ internal import TextFormats
 /// The metadata changes for the operator's commands that pause, resume or fail over mirrored topics. Repeating a
 /// command changes nothing.
 extension MirrorPlanner {
-    /// A failover keeps each topic's records up to a certain time, which can differ between topics. The mirror warns
-    /// the operator if a topic's time is more than this duration behind the newest such time.
+    /// The threshold for warning the operator that a failover would leave one topic further behind than the others. For
+    /// example, a failover might keep one topic's records up to 12:00:00, and another topic's records up to 12:00:30.
+    /// The mirror warns if the difference between these times exceeds this threshold.
     private static let cutTimeDifferenceMax = Duration.seconds(5)
     /// How long the brokers wait after a planned failover (`--switch`) has timed out before they cancel the failover.
     /// This delay gives the command-line tool time to cancel the failover itself, and to print why the failover did not
@@ -76,12 +77,12 @@ extension MirrorPlanner {
             + "and a selected topic can be incomplete."
     }
 
-    /// Throws if a planned failover (`--switch`) would leave a topic behind. There are two cases:
+    /// Throws if a planned failover (`--switch`) would miss a topic that the operator has selected. There are two
+    /// cases:
     ///
-    /// - A topic of the source cluster matches both the command's and the mirror's topic patterns, but is not being
-    ///   mirrored.
-    /// - The mirror copies in the reverse direction after an earlier failover, and cannot copy one of its topics
-    ///   because that topic exists only in this cluster (`leftoverTopics`).
+    /// - A source topic is not being mirrored, although both the command and the mirror select it.
+    /// - The mirror is a failback, which copies topics back to this cluster after an earlier failover. One of the
+    ///   selected topics exists only in this cluster, so the mirror cannot copy it (`leftoverTopics`).
     package func checkSwitch(_ command: ClusterMirrorCommand, sourceTopics: [Identifier])
         throws(MirrorError)
     {
@@ -135,8 +136,8 @@ extension MirrorPlanner {
         return "These topics of the source are not mirrored and stay there: \(names)."
     }
 
-    /// Returns true if the topic's initial copy is still running, and the mirror's other topics have moved ahead in the
-    /// meantime. A failover would then keep the other topics up to a later time than this topic.
+    /// Returns true if the topic's initial copy is still running and lags behind the mirror's other topics. For
+    /// example, a failover would keep the other topics' records up to 12:00, but this topic's records only up to 11:00.
     private func isLeftBehindInFirstCopy(_ state: MirroredTopicState) -> Bool {
         state.isInFirstCopy && mirror.cutTime ?? .none > mirror.cutTime(of: state)
     }
@@ -264,8 +265,9 @@ extension MirrorPlanner {
     {
         let changes = plan.topics.filter { !$0.state.phase.isDetached }.map { topic in
             var stopping = topic
-            // Check whether the failover discards all copied records because the topic's initial copy has not finished.
-            // If so, set `cutTimeMs` to -1, so that `hasFailedOverUncopied` can recognize this case later.
+            // If a topic fails over before its initial copy has finished, the failover may truncate all of its
+            // partitions to offset 0. Mark such a topic by setting `cutTimeMs` to -1. `hasFailedOverUncopied` checks
+            // for this mark later.
             if topic.state.isInFirstCopy,
                 topic.state.partitions.allSatisfy({ $0.endOffset == 0 && $0.sharedEndOffset == 0 })
             {
@@ -296,8 +298,9 @@ extension MirrorPlanner {
         let isAllDetached = topics.allSatisfy(\.state.phase.isDetached)
         for var topic in topics {
             let phase = topic.state.phase
-            // A `--topics` pattern may also match topics whose failover has begun or is complete. Skip these topics,
-            // unless the command selects no other topic.
+            // Skip a topic whose failover has begun or is complete, because a `--topics` pattern can match such a topic
+            // unintentionally. If all selected topics are in that state, process them anyway, so that the user gets an
+            // error if the command does not apply to them.
             if phase.isDetached, !isAllDetached { continue }
             guard let next = Self.phase(after: action, of: topic.state) else {
                 let advice =
@@ -321,9 +324,12 @@ extension MirrorPlanner {
         return change(changes)
     }
 
-    /// Returns the change that cancels the planned failovers (`--switch`) that have timed out, or nil if none has timed
-    /// out. The coordinator then makes the source cluster's topics writable again, even if the operator's tool is no
-    /// longer running.
+    /// Returns a metadata change that cancels each planned failover (`--switch`) that has timed out. Returns nil if no
+    /// failover has timed out.
+    ///
+    /// A planned failover makes the source cluster's topics read-only. After the cancellation, the broker that
+    /// coordinates the mirror makes these topics writable again, even if the command-line tool that started the
+    /// failover has exited.
     package func cancelExpiredSwitches(now: Timestamp) -> ClusterMirrorChange? {
         let expired = mirror.topics.filter {
             $0.state.phase == .switching

@@ -40,15 +40,16 @@ extension MirrorPlanner {
         return inherited.setting.kind.canonical(value) != inherited.value
     }
 
-    /// Returns the topics in `cut` whose `cleanup.policy` includes `compact`. The caller must check whether the source
-    /// cluster still compacts these topics, by reading their `compactionConfigs`. It must do so after it has read the
-    /// source's high watermarks for `cut`.
+    /// Returns the topics in `cut` whose `cleanup.policy` includes `compact`.
     ///
-    /// The check is needed because `cut` allows this cluster to compact newer records. If the source topic had disabled
-    /// compaction before these records were written, this cluster must not compact them.
+    /// This cluster compacts a mirrored log only below its *failover offset*, at which a failover would truncate the
+    /// log. Advancing that offset exposes more records to compaction. These records must not be compacted if a user
+    /// disabled compaction on the source topic before they were written.
     ///
-    /// - Parameter cut: The metadata change that advances the offsets at which a failover would truncate the logs. This
-    ///   cluster compacts a mirrored log only below that offset.
+    /// To detect such a config change, the caller must read the `compactionConfigs` of the returned topics from the
+    /// source cluster. The caller must read them after it has read the source's high watermarks for `cut`.
+    ///
+    /// - Parameter cut: The metadata change that advances the failover offsets.
     package func compactedTopics(in cut: ClusterMirrorChange) -> [Identifier] {
         cut.topics.map(\.name).filter { name in
             let overrides = image.dictionary(of: ConfigResource(.topic, name))
@@ -58,12 +59,13 @@ extension MirrorPlanner {
         }
     }
 
-    /// Returns `cut` with the source cluster's topic configs added. `cut` is a metadata change that advances the
-    /// failover offsets, which are the offsets at which a failover would end the logs.
+    /// Adds the source cluster's topic configs to the metadata change `cut`, and returns the combined change. `cut`
+    /// advances the failover offsets, which are the offsets at which a failover would truncate the logs.
     ///
-    /// The configs and the offsets must change together, because this cluster compacts its logs up to the failover
-    /// offsets. Suppose that the source topic disables compaction and then receives new records. If the offsets
-    /// advanced before the config arrived, this cluster could compact these records.
+    /// This cluster compacts a mirrored log up to its failover offset, so the configs must be updated together with the
+    /// offsets. For example, a user disables compaction on the source topic and then writes new records. If the
+    /// failover offset moved past these records while the old config still applied, this cluster could wrongly compact
+    /// them.
     package func cut(
         _ cut: ClusterMirrorChange, applying configs: [Identifier: SourceTopicConfigs]
     ) -> ClusterMirrorChange {

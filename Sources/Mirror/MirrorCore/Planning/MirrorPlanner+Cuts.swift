@@ -4,11 +4,11 @@ package import InternalRecords
 package import Metadata
 package import Model
 
-/// The methods that plan the metadata changes for a mirror's failover offsets, which are the offsets at which a
-/// failover would truncate the logs (docs/design/mirror.md and decision 0501).
+/// The methods that plan how to update a mirror's failover offsets in the cluster metadata. The failover offsets are
+/// the offsets at which a failover would truncate the mirrored logs (docs/design/mirror.md and decision 0501).
 ///
-/// Normally, a change stores new failover offsets. While the mirror cannot find new failover offsets, a change only
-/// advances the log start offsets.
+/// Normally, each update stores new failover offsets. If the mirror cannot compute new failover offsets, the update
+/// only advances the log start offsets of the mirrored partitions.
 extension MirrorPlanner {
     /// Returns true if `change` must be written to the metadata log.
     ///
@@ -24,12 +24,12 @@ extension MirrorPlanner {
             || Timestamp(change.cutTimeMs) - (mirror.cutTime ?? Timestamp(0)) >= .seconds(60)
     }
 
-    /// Returns the metadata change that stores `cut` as the mirror's new failover offsets, which are the offsets at
-    /// which a failover would end the logs. A partition that is not in `cut` keeps its previous failover offset and its
-    /// previous consumer group offsets.
+    /// Returns the metadata change that stores `cut`. The cut contains the offsets at which a failover would truncate
+    /// the mirrored logs, and the matching consumer group offsets. A partition that is not in `cut` keeps its
+    /// previously stored offsets.
     ///
-    /// - Parameter finishesSwitch: True if `cut` completes a planned failover (`--switch`). The topics in the phase
-    ///   `switching` then fail over at the offsets in `cut`.
+    /// - Parameter finishesSwitch: True to also complete a planned failover (`--switch`). The topics that are waiting
+    ///   for that failover then fail over at the offsets in `cut`.
     package func store(_ cut: MirrorCut, finishesSwitch: Bool) -> ClusterMirrorChange {
         var times: [Identifier: Timestamp] = [:]
         for topic in mirror.topics where topic.state.phase.isCopying {
@@ -90,13 +90,13 @@ extension MirrorPlanner {
         return state
     }
 
-    /// Returns the stored group offsets of one topic, updated with the group offsets in `new`.
+    /// Merges the group offsets that the mirror has just read from the source cluster (`new`) into the offsets that it
+    /// has saved for one topic (`stored`). Returns the result.
     ///
-    /// Each new offset is clamped between the log start offset and the log end offset that the partition would have
-    /// after a failover. Without the clamping, the group would reset its position.
-    ///
-    /// For example, an application may commit again after the mirror has read the group's offset, and then delete the
-    /// records that it has consumed. The offset in `new` is then below the log start offset.
+    /// Each new offset is clamped to the offset range that the partition would have after a failover, because an offset
+    /// outside that range would make the group reset its position. For example, the mirror reads the group offset 100.
+    /// The application then consumes up to offset 120 and deletes the consumed records, so the log starts at 120. This
+    /// method changes the group offset from 100 to 120.
     private func merge(
         _ new: [(key: GroupPartition, value: GroupOffset)], of cut: MirrorCut,
         into stored: MirroredGroupOffsets, topic: Identifier, _ state: MirroredTopicState
@@ -144,12 +144,12 @@ extension MirrorPlanner {
     /// Returns a metadata change that advances this cluster's log start offsets toward the source cluster's log start
     /// offsets. Returns nil if no offset can advance.
     ///
-    /// The mirror uses this change to free space when a disk is full. Normally, the log start offsets advance whenever
-    /// the mirror stores new offsets for a failover. A full disk stops these regular updates.
+    /// The mirror uses this change to free space on a full disk. Normally, the log start offsets advance as part of the
+    /// mirror's regular progress updates, but a full disk stops these updates.
     ///
-    /// The change keeps the records that a consumer group would need after a failover. For example, a group has reached
-    /// offset 150 in the source cluster, but the mirror has so far stored only offset 100. The group would resume at
-    /// offset 100, so the log start offset must not pass 100.
+    /// The change keeps the records that a consumer group would need after a failover. For example, a group has
+    /// committed offset 150 in the source cluster, but this cluster's copy of the committed offset is still 100. After
+    /// a failover, the group would resume at offset 100, so the log start offset must not exceed 100.
     ///
     /// - Parameters:
     ///   - starts: The source cluster's log start offsets.

@@ -114,9 +114,10 @@ extension MirrorPlanner {
             if let partition = described.partitions.first(where: { !$0.problem.isEmpty }) {
                 return ["Partition \(topic.name)-\(partition.index): \(partition.problem)"]
             }
-            // Report a problem if this topic's failover offsets are too old or missing. These are the offsets at which
-            // a failover would end the topic's logs. The age check for the whole mirror looks only at the newest
-            // offsets of any topic, so it misses a single topic that has fallen behind.
+            // The mirror regularly chooses the offsets at which a failover would end the topics' logs. It can leave out
+            // a topic, for example because that topic has fallen behind. Report a problem if this topic was left out,
+            // and has either no such offsets or only old offsets. The check for the whole mirror misses this case,
+            // because it checks only the age of the most recent choice.
             let state = topic.state
             guard !state.isInCut, state.phase != .stopping,
                 isOverdue(mirror.cutTime(of: state), at: now)

@@ -170,9 +170,9 @@ extension MirrorPlanner {
     /// Returns the metadata change that starts to mirror a source topic whose name matches the mirror's patterns. The
     /// change creates the topic in this cluster, or uses an existing empty topic with the same name.
     ///
-    /// - Parameter isNew: True if the source topic was created after the mirror last chose the offsets at which a
-    ///   failover would truncate the logs. The mirror must include such a topic whenever it chooses new offsets,
-    ///   because a transaction may already have written to the topic.
+    /// - Parameter isNew: True if the source topic was created after the mirror last computed where a failover would
+    ///   end the logs. The next computation must include a new topic. Otherwise a failover could split a transaction
+    ///   that has written to both the new topic and an older topic.
     package func discover(
         _ candidate: Candidate, isNew: Bool = true, progress: MirrorProgress,
         defaultReplicationFactor: Int, now: Timestamp
@@ -293,8 +293,8 @@ extension MirrorPlanner {
     {
         try checkOwner(of: topic)
         let state = image.mirroredTopic(topic.id)?.state
-        // A topic that this mirror already copies needs no change, even if its leaders are offline or the source
-        // cluster has recreated the topic.
+        // Starting the mirror changes nothing for a topic that it already copies. This holds even if the topic's
+        // partition leaders are offline, or if the source cluster has recreated the topic.
         guard state?.phase ?? .stopped == .stopped else { return .mirroring(source: .remote) }
         return TopicOwnership(
             local: .init(
@@ -340,9 +340,9 @@ extension MirrorPlanner {
                 result.diverged.append(candidate.name)
             case .failedOver where knownDiverged.contains(candidate.name):
                 result.diverged.append(candidate.name)
-            // The topic has failed over to this cluster, but the former source cluster still accepts writes to it. List
-            // the topic in `writable`, so that the operator gets a warning. If a topic has failed over to the other
-            // cluster, that cluster's mirror gives the warning.
+            // The topic has failed over to this cluster, but the former source cluster still accepts writes to the
+            // topic. Add the topic to `writable`, so that the operator gets a warning. Only the cluster that took over
+            // a topic gives this warning.
             case .failedOver(let failover)
             where failover.promoted == .local && !candidate.configs.isFenced:
                 result.writable.append(candidate.name)
@@ -368,16 +368,16 @@ extension MirrorPlanner {
         }
         let unlimited = MirroredTopicState.PartitionCut.unlimited
         (state.phase, state.cutTimeMs) = (.logAlignment, max(origin.cutTimeMs, 0))
-        // Store the time of this failback. Group offsets that were committed before this time may refer to records that
-        // only this cluster has, so the group coordinators later reset these offsets. No reset is needed if the topic
-        // left this cluster in a planned failover, because the other cluster then has all of the records.
+        // Store the time of this failback (mirroring back into this cluster). Older group offsets may refer to records
+        // that the other cluster lacks, so the group coordinators later reset them. Skip this step if a planned
+        // failover moved the topic to the other cluster, because a planned failover copies all records.
         if failover.promoted == .local || !origin.wasSwitched {
             state.failbackTimeMs = now.rawValue
         }
         for index in state.partitions.indices {
-            // Copy a Kafka Streams repartition topic again from its start. Streams deletes the records of a repartition
-            // topic once it has processed them, so the application in this cluster may have deleted records since the
-            // failover. The application in the source cluster may still need these records.
+            // Make the mirror copy a Kafka Streams repartition topic again in full. Streams deletes such a topic's
+            // records after processing them. Since the failover, Streams may have deleted records in this cluster that
+            // the application in the source cluster still needs.
             let isShared = index < origin.partitions.count && !name.isRepartitionTopic
             state.partitions[index] = .init(
                 endOffset: unlimited, stableOffset: unlimited,
@@ -425,9 +425,9 @@ extension MirrorPlanner {
                     + "but has \(candidate.topic.partitionCount) in the source. Add the missing partitions in "
                     + "the source, or delete \(name) and its records in this cluster.")
         }
-        // An earlier planned failover (`--switch`) may have made this topic read-only by changing some of its configs.
-        // Undo that change by copying these configs from the source topic. The mirror copies all other configs later,
-        // after the partition leaders have verified the records that both clusters share.
+        // The local topic may still have the configs that made it read-only during an earlier planned failover
+        // (`--switch`). Replace only those configs with the source topic's values now. The mirror copies the remaining
+        // configs later, after the partition leaders have verified the records that both clusters share.
         let unfencing = configChanges(of: name, to: candidate.configs).changes.filter {
             SwitchFence.configNames.contains($0.name)
         }
@@ -439,11 +439,10 @@ extension MirrorPlanner {
 
     // MARK: Leftover topics
 
-    /// Returns the topics that a failback command selects but cannot mirror, because they exist only in this cluster.
-    /// For example, such a topic may have been created too late to be copied before the earlier failover.
+    /// Returns the local topics that match a failback command's name patterns, but do not exist in the source cluster.
     ///
-    /// The failback truncates the mirrored topics, but not the returned topics. The failback can therefore split a
-    /// transaction that wrote to both kinds of topics.
+    /// A failback truncates the local topics that it mirrors. It cannot mirror the returned topics, so it leaves them
+    /// unchanged. If a transaction wrote to both kinds of topics, only a part of the transaction may remain.
     private func topics(leftOverBy command: ClusterMirrorCommand, sourceTopics: Set<Identifier>)
         throws(MirrorError) -> [TopicImage]
     {
@@ -458,8 +457,9 @@ extension MirrorPlanner {
         }.compactMap { image.topic(named: $0) }
     }
 
-    /// The topics that match a failback's name patterns but are missing in its source cluster, so the failback cannot
-    /// copy them. The list omits topics that the operator has deleted or excluded since the failback began.
+    /// The local topics that were selected for a failback (mirroring back to the original cluster), but do not exist in
+    /// the other cluster. The mirror cannot copy these topics. A topic leaves this list when the operator deletes the
+    /// topic or excludes it from the mirror.
     package var leftoverTopics: [Identifier] {
         let mirrored = Set(mirror.topics.map(\.id))
         return mirror.definition.leftoverTopicIDs.map { TopicID($0) }.filter {

@@ -11,8 +11,9 @@ package import Model
 package struct MirrorPlanner {
     typealias TopicChange = ClusterMirrorChange.TopicChange
 
-    /// The leader epochs of a destination topic must exceed the source topic's highest leader epoch by at least this
-    /// number. Otherwise the mirror raises them to the source topic's highest leader epoch plus `epochMargin`.
+    /// The minimum amount by which the leader epochs of a destination topic must exceed the source topic's highest
+    /// leader epoch. If the difference is smaller, the mirror raises the destination's leader epochs to the source's
+    /// highest leader epoch plus `epochMargin`.
     static let epochMarginMin: Int64 = 10
     static let epochMargin: Int64 = 100
 
@@ -34,9 +35,9 @@ package struct MirrorPlanner {
 
     /// Combines the changes in `topics` into one `ClusterMirrorChange`.
     ///
-    /// If `detached` contains the last topics that the mirror was still copying, the result also clears the mirror's
-    /// topic name patterns. If the patterns remained, the mirror would start to copy new topics as soon as the source
-    /// cluster is reachable again.
+    /// If this change fails over all of the mirror's remaining topics, it also clears the name patterns that select the
+    /// topics to mirror. Otherwise, the mirror would start to copy new matching topics as soon as the source cluster is
+    /// reachable again.
     ///
     /// - Parameter detached: The topics whose failover begins with this change.
     func change(_ topics: [TopicChange], detaching detached: [MirroredTopic] = [])
@@ -63,11 +64,11 @@ package struct MirrorPlanner {
     func change(_ topic: MirroredTopic, to phase: MirrorPhase, failure: String = "") -> TopicChange
     {
         var state = topic.state
-        // If the mirror stops copying the topic, store the time up to which the topic's copy is complete. Until now,
-        // the topic has used the mirror's shared `cutTime` for this purpose. That time will keep advancing with the
-        // other topics, so this topic needs its own value.
+        // The topics that are being copied share one timestamp, `cutTime`, up to which their copies are complete. If
+        // the mirror stops copying this topic, the shared timestamp keeps advancing for the other topics. So save the
+        // current value in this topic's own state.
         //
-        // Skip this step for the phase `logTruncation`, in which the copying has not begun yet.
+        // In the phase `logTruncation`, the copying has not begun yet, so there is nothing to save.
         if !phase.isCopying, phase != .logTruncation {
             (state.cutTimeMs, state.isInCut) = (mirror.cutTime(of: state).rawValue, false)
         }
@@ -91,9 +92,9 @@ package struct MirrorPlanner {
         return changes.isEmpty ? nil : change(cancellingSwitchAfterFailure(changes))
     }
 
-    /// Returns `changes`, extended to cancel the whole planned failover (`--switch`) if one of its topics enters the
-    /// phase `failed`. Otherwise the failed topic would stay in the source cluster, while the other topics would move
-    /// to this cluster.
+    /// Cancels a planned failover (`--switch`) for all topics if `changes` moves any topic of that failover to the
+    /// phase `failed`. Returns `changes` with the cancellations added. Without the cancellation, the failed topic would
+    /// stay in the source cluster while the other topics moved to this cluster.
     private func cancellingSwitchAfterFailure(_ changes: [TopicChange]) -> [TopicChange] {
         let failed = Set(
             changes.filter { MirroredTopicState(configValues: [$0.state.base64])?.phase == .failed }
@@ -187,10 +188,12 @@ package struct MirrorPlanner {
         -> TopicChange
     {
         var (topic, failure) = (topic, topic.state.failure)
-        // The operator can also use a failover to cancel a failback, which is the mirroring of a topic back to its
-        // original cluster. If a partition has not received any mirrored records yet (`keepsOwnRecords`), this failover
-        // is such a cancellation. Clear `failoverEpoch`, so that the other cluster does not conclude that the topic has
-        // moved to this cluster. The operator can then start the failback again.
+        // Detect a cancelled failback. A failback mirrors a topic back to its original cluster, and the operator
+        // cancels it by running a failover. If a partition has not received any mirrored records yet
+        // (`keepsOwnRecords`), the failback was cancelled, and the topic has not moved to this cluster.
+        //
+        // Clear `failoverEpoch` in that case. Otherwise the other cluster would conclude that this cluster now owns the
+        // topic. With the epoch cleared, the operator can start the failback again.
         if topic.state.partitions.contains(where: \.keepsOwnRecords) {
             topic.state.failoverEpoch = -1
         }

@@ -1,8 +1,8 @@
 package import InternalRecords
 package import Model
 
-/// The state machine that determines which of two clusters owns a topic. It also determines whether a command may
-/// change the direction in which the topic is mirrored (decision 0502).
+/// The state machine that determines which of two clusters owns a mirrored topic. It also determines whether a command
+/// is allowed to change the direction of the mirroring (decision 0502).
 ///
 /// Neither cluster stores this state. The state is derived from the mirror states and the log end offsets of both
 /// clusters.
@@ -11,13 +11,14 @@ package import Model
 ///                              ▲                           │                                              │
 ///                              └────────── start, in either direction ────────────────────────────────────┘
 ///
-/// After a failover, the operator can run `--start` on either cluster:
+/// `--start`, `--stop` and `--switch` are operator commands. `--stop` performs a failover, and `--switch` performs a
+/// planned failover. After a failover, the operator can run `--start` on either cluster:
 ///
-/// - On the former source cluster, the command reverses the direction of the mirror (a *failback*).
-/// - On the former destination cluster, the command *resumes* the mirror, for example after a failover test.
+/// - On the former source cluster, `--start` reverses the direction of the mirror (a *failback*).
+/// - On the former destination cluster, `--start` *resumes* the mirror, for example after a failover test.
 ///
-/// In both cases, that cluster removes from its logs the records that it has written since the failover, and keeps a
-/// copy of these records.
+/// The cluster on which `--start` runs becomes the destination. It moves the records that it has written since the
+/// failover out of its logs, and keeps them on disk.
 package enum TopicOwnership: Equatable {
     /// The topics of the two clusters have no records in common.
     case unrelated
@@ -26,8 +27,8 @@ package enum TopicOwnership: Equatable {
     /// The topic has failed over, and the former source cluster has no records that the failover left behind or that
     /// were written later.
     case failedOver(Failover)
-    /// The topic has failed over, but the former source cluster has records beyond the offsets at which the failover
-    /// happened. The other cluster lacks these records.
+    /// The topic has failed over, but the former source cluster has records beyond the failover offsets. The cluster
+    /// that has taken over the topic does not have these records.
     case diverged(Failover)
 
     package enum Site: Sendable {
@@ -128,8 +129,9 @@ package enum TopicOwnership: Equatable {
             let newEnd = index < new.logEnds.count ? new.logEnds[index] : 0
             let formerEnd = index < former.logEnds.count ? former.logEnds[index] : 0
             let (recorded, markerCount) = state.sharedRange(of: index)
-            // Both clusters normally have the same records up to the failover offset. If a cluster has lost records
-            // below that offset, the shared records end earlier, at that cluster's log end offset.
+            // Compute the offset up to which both clusters have the same records. This is normally `recorded`, the
+            // offset that the mirror stored at the failover. If a cluster has since lost records and its log ends below
+            // `recorded`, use that log's end offset instead.
             let shared = min(recorded, newEnd, formerEnd)
             newWrites.addSaturating(newEnd - shared - min(markerCount, max(0, newEnd - recorded)))
             formerWrites.addSaturating((isFenced ? min(formerEnd, recorded) : formerEnd) - shared)
@@ -165,9 +167,9 @@ extension MirroredTopicState {
     fileprivate func sharedRange(of index: Int) -> (end: Int64, markerCount: Int64) {
         guard index < partitions.count else { return (0, 0) }
         let cut = partitions[index]
-        // A negative `failoverEpoch` means that an operator started to mirror the topic back to this cluster, and then
-        // cancelled that failback. The local log still ends with records that exist only in this cluster. The records
-        // that both clusters share end at `sharedEndOffset`.
+        // `failoverEpoch` is negative after a cancelled failback: an operator started to mirror the topic back to this
+        // cluster, and then cancelled. In that case, the local log has two parts. The records below `sharedEndOffset`
+        // exist in both clusters, and the later records exist only in this cluster.
         guard failoverEpoch >= 0 else { return (cut.sharedEndOffset, 0) }
         return (cut.endOffset, max(0, cut.failoverMarkerCount))
     }

@@ -115,8 +115,8 @@ package struct MirrorSettings {
         "message.downconversion.enable",
     ]
 
-    /// The number of mirrored topics that lengthens `comparisonInterval` by one `refreshInterval`. The more topics a
-    /// mirror has, the less often it compares the topic configs of the two clusters.
+    /// Makes a mirror with many topics compare the topic configs of the two clusters less often. For every
+    /// `topicsPerRefreshInterval` topics, the time between two comparisons grows by one `refreshInterval`.
     private static let topicsPerRefreshInterval = 10
     private static let comparisonDelayMax = Duration.seconds(55)
 

@@ -27,19 +27,18 @@ final class CutSearch {
     /// The delay before this search repeats a query. The search repeatedly reads the source cluster's high watermarks,
     /// and repeatedly asks the destination's partition leaders how far they have copied.
     private static let pause = Duration.milliseconds(20)
-    /// The time limit of a search for the offsets at which a failover would truncate the logs. The time starts when the
-    /// search has completed its first `CutAttempt` (a snapshot of the source cluster's offsets). Until the time is up,
-    /// the search can wait for lagging partitions or take more snapshots.
+    /// How long the mirror keeps searching for failover offsets, which are the offsets at which a failover would
+    /// truncate the logs. The search first takes a snapshot of the source cluster's offsets (a `CutAttempt`). It may
+    /// then spend this much time waiting for lagging partitions or taking more snapshots.
     ///
-    /// The limit is short because all topics get their new offsets only when the search ends. Waiting for one lagging
-    /// topic delays all other topics.
+    /// The timeout is short because one search covers all topics. While the search waits for one lagging topic, no
+    /// topic gets new failover offsets.
     private static let waitTimeout = Duration.seconds(1)
-    /// How long the mirror keeps sending overlapping requests for the source cluster's high watermarks (see
-    /// `PipelinedReadings`).
+    /// How long the mirror pipelines its requests for the source cluster's high watermarks (see `PipelinedReadings`).
     ///
-    /// The mirror uses the high watermarks to choose offsets at which a failover splits no transaction. Sometimes it
-    /// cannot tell whether a transaction ended before or after these offsets. It then switches to overlapping requests,
-    /// which sample the high watermarks more often.
+    /// The mirror samples the high watermarks to find offsets at which a failover would split no transaction. If the
+    /// samples are too far apart for that purpose, the mirror turns on pipelining for this duration, which yields more
+    /// frequent samples.
     private static let overlapDuration = Duration.seconds(60)
 
     private let coordinator: MirrorCoordinator
@@ -91,8 +90,9 @@ final class CutSearch {
         }
     }
 
-    /// Returns how far the mirror has copied each partition whose leader has sent a progress report, and how far it has
-    /// read the partitions of `__consumer_offsets`.
+    /// Returns the mirror's progress for each partition. For a mirrored partition, the progress comes from a report of
+    /// the partition's leader in this cluster. A partition without a report is omitted. The result also shows how far
+    /// the mirror has read the source cluster's `__consumer_offsets` partitions.
     private func collectProgress() -> [TopicPartition: CopyProgress] {
         var all = reader?.progress ?? [:]
         for topic in topics {
@@ -125,9 +125,9 @@ final class CutSearch {
         if coordinator.topologyCache.covers(attempt) {
             attempt.confirmedHighWatermarks = coordinator.topologyCache.confirmedHighWatermarks
         }
-        // Pipeline the requests for the source cluster's high watermarks only if the round-trip time is long. As an
-        // exception, the first attempt of a search (`deadline` is nil) can pipeline at any round-trip time, because the
-        // mirror needs pipelined requests to measure that time.
+        // Decide whether to pipeline the requests for the source cluster's high watermarks. Pipelining helps only if
+        // the round-trip time to that cluster is long. However, the mirror measures the round-trip time with pipelined
+        // requests. So pipelining is always allowed in the first attempt to find failover offsets (`deadline` is nil).
         let isUseful =
             deadline == nil || coordinator.roundTrips.shortest >= PipelinedReadings.roundTripMin
         guard isUseful, loop.now < coordinator.overlapEndTime else {
@@ -138,10 +138,13 @@ final class CutSearch {
         PipelinedHighWatermarkReader(of: partitions, in: topology, for: coordinator).run {
             [self] readings, failure in
             let roundTrip = coordinator.roundTrips.shortest
-            // The mirror needs the order in which the source brokers executed the pipelined requests. A single broker
-            // preserves the send order. If requests to several brokers overlap in time, the mirror infers the order
-            // from the send and receive times. This inference assumes that no round trip is much faster than
-            // `roundTrip`. Record whether `attempt` relies on this assumption.
+            // Record whether `attempt` relies on an assumption about network delays.
+            //
+            // The mirror has sent its requests without waiting for the responses, and needs to know the order in which
+            // the source brokers executed them. A single broker executes the requests in the order in which they were
+            // sent. With several brokers, the mirror infers the order of overlapping requests from their send and
+            // receive times. For that inference, the mirror assumes that no request was much faster than the shortest
+            // measured round trip.
             attempt.assumesLinkDelay =
                 topology.brokers.count > 1
                 && readings.assumesLinkDelay(shortestRoundTrip: roundTrip)
@@ -151,9 +154,9 @@ final class CutSearch {
                     producersWithoutPendingMarkers: reading.producersWithoutPendingMarkers)
             }
             sourceFailure = sourceFailure ?? failure
-            // The loop above may have added too few high watermarks to `attempt`, because it omits a response if the
-            // mirror cannot tell in which order the source cluster executed the requests. If more high watermarks are
-            // needed, send further requests, one at a time.
+            // Read the high watermarks again, one request at a time, if `attempt` does not have enough responses yet.
+            // Responses can be missing because `orderedReadings` drops each pipelined response whose place in the
+            // execution order is uncertain.
             continueReadings(of: attempt)
         }
     }

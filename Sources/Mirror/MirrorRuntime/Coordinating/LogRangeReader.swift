@@ -6,17 +6,19 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// The reader of the source cluster's high watermarks and log start offsets, from which the mirror computes the offsets
-/// for a failover. It reads the partitions without recent writes (`QuietPartitions`) with incremental fetches (KIP-227)
-/// that return immediately. It reads the other partitions with ListOffsets.
+/// Reads the source cluster's high watermarks and log start offsets. The mirror needs these offsets to compute where a
+/// failover would truncate the logs.
+///
+/// The type of request depends on the partition. Partitions that have had recent writes are queried with ListOffsets.
+/// Idle partitions (`QuietPartitions`) are queried with incremental fetches (KIP-227) that return immediately.
 final class LogRangeReader {
     typealias Offsets = SourceCluster.PartitionResults<Offset>
     private typealias Responses = SourceCluster.PartitionResults<FetchResponse.PartitionData>
 
     private let source: SourceCluster
     private var quiet = QuietPartitions()
-    /// The fetch sessions with the source brokers. Concurrent reads need separate sessions, so each read passes its own
-    /// index. The outer key is that index, and the inner key is the broker ID.
+    /// The fetch sessions with the source cluster's brokers, keyed first by session number and then by broker ID. A
+    /// session allows only one request at a time, so concurrent reads use different session numbers.
     private var sessions: [Int: [BrokerID: SourceFetchSession]] = [:]
 
     init(_ source: SourceCluster) { self.source = source }
@@ -88,10 +90,11 @@ final class LogRangeReader {
         }
     }
 
-    /// Extracts the offsets of `partitions` from the Fetch `responses`, and returns these offsets together with the
-    /// ListOffsets results in `listed`.
+    /// Returns `listed`, which holds the results of ListOffsets requests, with one offset added for each of
+    /// `partitions`. The added offsets come from the Fetch `responses`. They are high watermarks if `spec` is
+    /// `.latest`, and log start offsets otherwise.
     ///
-    /// - Parameter partitions: The partitions without recent writes. Their offsets are read with Fetch, which is cheap
+    /// - Parameter partitions: The partitions without recent writes. Fetch is a cheap way to read their offsets,
     ///   because an incremental Fetch response omits unchanged partitions.
     private func adding(
         _ spec: OffsetSpec, of partitions: [TopicPartition], from responses: [Responses],

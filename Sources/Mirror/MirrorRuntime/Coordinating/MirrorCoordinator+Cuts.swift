@@ -12,9 +12,10 @@ internal import Ports
 /// (`--switch`). A failover cut is a set of offsets, one for each partition, at which a failover can truncate the
 /// mirrored logs without splitting a transaction.
 extension MirrorCoordinator {
-    /// The interval between attempts to advance the log start offsets of the mirrored logs while `takeCut` keeps
-    /// failing. Normally no separate attempts are needed, because a successful `takeCut` also stores new log start
-    /// offsets.
+    /// The interval between separate attempts to advance the log start offsets of the mirrored logs.
+    ///
+    /// The coordinator normally stores new log start offsets together with new failover offsets (`takeCut`). The
+    /// separate attempts are needed only while `takeCut` keeps failing.
     private static let logStartInterval = Duration.seconds(5)
 
     /// Computes and stores new failover offsets, which are the offsets at which a failover would end the mirrored logs
@@ -182,9 +183,12 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Makes the source cluster's topics read-only for a planned failover. The method reads the topics' configs from
-    /// every source broker. It then sets the read-only configs (`SwitchFence`) on each topic that is still writable on
-    /// any broker. `then` receives true if all topics were already read-only on all source brokers.
+    /// Makes the source cluster's topics read-only for a planned failover.
+    ///
+    /// The method first asks every source broker for the topics' configs. If any broker reports a topic as writable,
+    /// the method changes that topic's configs to block writes.
+    ///
+    /// - Parameter then: Receives true if every source broker already reported all topics as read-only.
     private func fence(
         _ topics: [Identifier], in topology: ClusterTopology,
         then: @escaping (_ isFenced: Bool, _ problem: String?) -> Void

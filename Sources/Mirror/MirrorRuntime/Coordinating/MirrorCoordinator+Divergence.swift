@@ -67,8 +67,8 @@ extension MirrorCoordinator {
                 guard let configs = found.value?.configs else { return then(nil) }
                 source.candidates(configs, comparing: Set(names), in: topology) {
                     [self] candidates, failure in
-                    // Compare the readable partitions even if another partition is unreadable. In that case, also keep
-                    // reporting the topics that were found to have diverged earlier.
+                    // `failure` is set if a partition of the former source cluster could not be read. The comparison
+                    // then covers only the other partitions, so keep reporting the topics that had already diverged.
                     let known = failure == nil ? [] : divergedTopics
                     manager.queryProgress(ClusterMirrorQuery(mirrorName: name)) { progress in
                         let result = Result {

@@ -16,8 +16,9 @@ extension MirrorCoordinator {
     struct Following {
         /// The time at which the source cluster's configs and ACLs are next compared with those of this cluster.
         var refreshTime = Instant.zero
-        /// The phases of the mirrored topics when the configs and ACLs were last compared. If a phase changes, the
-        /// configs and ACLs are compared again at once.
+        /// The `MirrorPhase` that each mirrored topic had when the mirror last compared the configs and ACLs of the two
+        /// clusters. When a topic enters another phase, the mirror repeats that comparison without waiting for
+        /// `refreshTime`.
         var phases: [MirrorPhase] = []
         /// The selected source topics that the mirror could not start to copy, with the causes. The mirror retries
         /// these topics when it next compares the configs and ACLs.
@@ -32,8 +33,9 @@ extension MirrorCoordinator {
         var isOffsetsTopicHidden = false
         var clients = SourceClients()
 
-        /// The problems and warnings that the coordinator currently reports. The comparison of the configs and ACLs
-        /// takes several requests, so the earlier messages remain until the comparison is complete.
+        /// The problems and warnings that the coordinator currently reports. The coordinator collects new messages over
+        /// several requests, while it compares the two clusters' configs and ACLs. It updates this property only after
+        /// the whole comparison has finished.
         var reported: (problems: [String], warnings: [String]) = ([], [])
 
         mutating func reportMessages(_ planner: MirrorPlanner) {
@@ -131,8 +133,10 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Reads the source cluster's current compaction configs, and adds them to `cut`. `cut` is the metadata change that
-    /// stores the mirror's new failover offsets.
+    /// Reads the source topics' current compaction configs, and adds them to the metadata change `cut`.
+    ///
+    /// That change advances the offsets at which a failover would truncate the logs, and this cluster compacts the logs
+    /// up to these offsets. With outdated configs, this cluster could compact records that the source cluster keeps.
     func addCompactionConfigs(
         to cut: ClusterMirrorChange, _ planner: MirrorPlanner,
         then: @escaping SourceCluster.Completion<ClusterMirrorChange>
@@ -157,8 +161,8 @@ extension MirrorCoordinator {
     ///
     /// - The source cluster's configs of the topics in `known` and `new`.
     /// - The topics in `new` that the mirror is not authorized to read. The mirror must not create these topics in this
-    ///   cluster. It could never copy them, and waiting for them would hold back the point to which the other topics
-    ///   can fail over.
+    ///   cluster. Otherwise it would wait forever for their records, and the failover offsets of the other topics would
+    ///   stop advancing.
     /// - The state of the topics in `new` that already exist in this cluster, such as their log end offsets.
     private func inspect(
         _ known: [Identifier], new: [Identifier], in topology: ClusterTopology,
@@ -298,12 +302,12 @@ extension MirrorCoordinator {
     }
 
     /// Submits independent metadata changes one at a time, so that a rejected change does not block the other changes.
-    /// `then` receives the revision of the mirror's metadata after the last change.
+    /// After the last change, `then` receives the revision of the mirror's metadata.
     ///
-    /// If a change fails with a retriable error, this method stops and passes the error to `then`. The error makes the
-    /// mirror postpone the computation of the offsets at which a failover truncates the logs. The reason is that one of
-    /// the remaining changes might add a topic to the mirror. Offsets that were computed without that topic could split
-    /// a transaction that wrote to the topic.
+    /// If a change fails with a retriable error, this method stops and passes the error to `then`. The remaining
+    /// changes are not applied, so a new topic may still be missing from the mirror. The mirror then postpones
+    /// computing the offsets at which a failover truncates the logs. Otherwise these offsets could split a transaction
+    /// that also wrote to the missing topic.
     private func submit(
         _ changes: ArraySlice<(change: ClusterMirrorChange, newTopic: Identifier?)>,
         at revision: Int64,

@@ -12,8 +12,9 @@ internal import ServerCore
 extension MirrorCoordinator {
     /// Returns the mirror's state for the health report, without sending a request.
     ///
-    /// The method computes two values afresh from the metadata and the clock: each topic's phase, and the age of the
-    /// offsets at which the topic would fail over. Cached values could make a stuck coordinator look healthy.
+    /// The mirror's coordinator regularly computes the offsets at which a failover would truncate the logs. The report
+    /// shows how long ago these offsets were computed, and the phase of each topic. This method derives both values
+    /// from the current metadata and the clock, because cached values could make a stuck coordinator look healthy.
     ///
     /// - Parameter own: The current mirror progress of the shard that runs this coordinator.
     func healthData(with own: ClusterMirrorReport) -> MirrorHealthData.Progress? {

@@ -15,13 +15,13 @@ internal import Ports
 /// expensive. While the source cluster is idle, the coordinator only checks that the stored offsets are still up to
 /// date.
 extension MirrorCoordinator {
-    /// Records that the mirror is still up to date, if the source cluster is still idle. The cluster metadata stores
-    /// the offsets at which a failover would truncate the logs, and the time up to which the logs would then be
-    /// complete. This method keeps the offsets and advances the time.
+    /// Advances the time up to which the mirrored logs are known to be complete, provided that the source cluster is
+    /// still idle. The cluster metadata stores this time together with the offsets at which a failover would truncate
+    /// the logs. The offsets stay unchanged.
     ///
-    /// The source counts as idle as long as this cluster has fetched no change from the mirrored partitions or from the
-    /// source's `__consumer_offsets`. This check needs no request to the source cluster. If the source is no longer
-    /// idle, the method only clears `idleSource`.
+    /// The source is idle if the mirror has fetched no change from the mirrored partitions or from the source's
+    /// `__consumer_offsets`. Checking this needs no request to the source cluster. If the source is no longer idle,
+    /// this method only clears `idleSource`.
     func renewCutIfIdle(_ planner: MirrorPlanner, then: @escaping () -> Void) {
         guard let idle = idleSource else { return then() }
         let (topics, queryTime) = (planner.mirror.topics, loop.wallTime)
@@ -39,8 +39,9 @@ extension MirrorCoordinator {
             cut.times = cut.times.mapValues { _ in time }
             history.recordUnchanged(of: topics.filter(\.state.phase.isCopying), until: time)
             store(cut, planner) { [self] error in
-                // If storing the failover offsets has failed, stop treating the source cluster as idle. The coordinator
-                // then computes and stores new offsets in the normal way, and reports the error if it recurs.
+                // The shortcut for a source cluster without new writes has failed to store its result. Turn the
+                // shortcut off. The coordinator then uses the regular procedure to compute and store the offsets for a
+                // failover. That procedure reports the error if it occurs again.
                 if error != nil { idleSource = nil }
                 then()
             }
@@ -53,10 +54,11 @@ extension MirrorCoordinator {
     {
         guard let idle = idleSource, idle.topology == topology else { return then(false) }
         guard idle.hasPartitions else { return then(true) }
-        // The mirror prefers to read the group offsets from the source's `__consumer_offsets`. Without permission to
-        // read that topic, it asks the group coordinators, whose offsets can be out of date. If the mirror can now read
-        // the topic but its stored offsets came from the coordinators, report a change. The mirror then replaces the
-        // stored offsets.
+        // While the mirror reads the source's `__consumer_offsets`, there is no need to poll the group coordinators.
+        //
+        // However, the mirror may still store group offsets that it fetched from the coordinators before it could read
+        // that topic. These offsets can be out of date. In that case, pass false to `then`, so that the mirror replaces
+        // them.
         guard !reader.isReading else {
             return then(currentPlanner()?.mirror.hasExactOffsets == true)
         }

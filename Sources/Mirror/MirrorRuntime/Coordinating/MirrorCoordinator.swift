@@ -14,10 +14,13 @@ internal import Telemetry
 /// The coordinator of one mirror, which runs on one broker (decision 0380). The coordinator needs no persistent state
 /// of its own, because it stores every decision in the cluster metadata.
 ///
-/// Three loops run independently. The first loop moves topics to their next phase, and works without the source. The
-/// second loop works in rounds: a round copies the source's new topics, configs and ACLs, and then searches for a new
-/// failover cut (the offsets at which a failover would end the logs). The third loop compares the topics that have
-/// failed over with their former source.
+/// The coordinator runs three independent loops:
+///
+/// - The first loop advances the state of each mirrored topic, for example through the steps of a failover. This loop
+///   keeps working if the source cluster is unreachable.
+/// - The second loop copies new topics, configs and ACLs from the source cluster. It then computes the offsets at which
+///   a failover would end the mirrored logs.
+/// - The third loop compares each topic that has failed over with the same topic in the source cluster.
 final class MirrorCoordinator {
     private static let idleInterval = Duration.milliseconds(500)
     /// The polling interval of the coordinator while it waits for one of these events:
@@ -39,30 +42,30 @@ final class MirrorCoordinator {
     /// The state of the periodic copying of the source cluster's topic list, configs and ACLs.
     var following = Following()
     var history = CutHistory()
-    /// Until this time, the coordinator pipelines its requests for the source cluster's high watermarks, to sample them
-    /// more often (see `PipelinedReadings`).
+    /// The time until which the mirror pipelines its requests for the source cluster's high watermarks (see
+    /// `PipelinedReadings`).
     ///
-    /// The coordinator needs the samples to find offsets at which a failover would split no transaction. It sets this
-    /// time when the samples were too far apart to find such offsets.
+    /// The mirror samples the high watermarks to find offsets at which a failover would split no transaction. If the
+    /// samples are too far apart for that purpose, the mirror turns on pipelining for a while, which yields more
+    /// frequent samples.
     var overlapEndTime = Instant.zero
     var roundTrips = PipelinedReadings.RoundTrips()
-    /// The IDs of the source cluster's topics. The coordinator updates this set just before each computation of the
-    /// offsets at which a failover would end the logs. A source topic that is missing from the set was created after
-    /// the last update.
+    /// The IDs of the source cluster's topics. The coordinator refreshes this set each time it is about to compute new
+    /// failover offsets. A source topic that is not in the set counts as newly created.
     var knownTopicIDs: Set<TopicID> = []
-    /// The topics that have failed over to this cluster, but that are still writable in the former source cluster or
-    /// have received records there since the failover. The value comes from the latest check of that cluster.
+    /// The result of the latest check of the former source cluster after a failover. It lists the failed-over topics
+    /// that are still writable in the former source cluster, and the topics that have received new records there.
     var formerSource = MirrorPlanner.FormerSourceTopics()
-    /// The source cluster's state at the time when the mirror last computed the offsets at which a failover would end
-    /// the logs. While the source stays in this state, the mirror reuses these offsets. The value is nil if the source
-    /// may have changed.
+    /// A snapshot of the source cluster's state, which the mirror uses to detect that the source is idle. While the
+    /// source still matches the snapshot, the mirror does not recompute the offsets at which a failover would truncate
+    /// the logs. Nil if the source may have changed since the snapshot.
     var idleSource: IdleSource?
     var switchProgress = SwitchProgress()
-    /// The time at which the coordinator next updates the mirrored topics' log start offsets, or nil if no update is
-    /// scheduled.
+    /// The time of the next scheduled update of the mirrored topics' log start offsets, or nil if none is scheduled.
     ///
-    /// Normally the coordinator updates the log start offsets whenever it computes the offsets at which a failover
-    /// would truncate the logs. Scheduled updates are needed only while that computation fails.
+    /// The coordinator regularly computes the offsets at which a failover would truncate the logs, and normally updates
+    /// the log start offsets in the same step. If that step fails, the coordinator schedules separate updates of the
+    /// log start offsets until the step succeeds again.
     var logStartTime: Instant?
     /// The time up to which the mirror is known to be complete. A failover would keep all records that the source
     /// cluster committed up to this time.
@@ -71,7 +74,7 @@ final class MirrorCoordinator {
     /// cluster metadata. The metadata can therefore hold an earlier time.
     var confirmedCutTime = Timestamp.none
     /// The reason why the planned failover (`--switch`) cannot finish yet, or nil. The coordinator updates this value
-    /// each time it stores the offsets at which a failover would end the mirrored logs.
+    /// whenever it stores new failover offsets, which are the offsets to which a failover truncates the mirrored logs.
     var switchProblem: String?
     /// The reason why the planned failover (`--switch`) could not make the source cluster's topics read-only or read
     /// their log end offsets, or nil.
@@ -286,7 +289,8 @@ final class MirrorCoordinator {
             return then(.success(topology))
         }
         // Send each Metadata request to a different source broker, because a broker that cannot reach its controller
-        // returns stale metadata. After a failure, the next broker has already been selected.
+        // returns stale metadata. If the previous round failed, the failure handling has already switched to another
+        // broker, so do not switch again.
         if roundFailure == nil { source.changeTopologySource() }
         source.topology(ofCluster: planner.mirror.definition.sourceClusterID) { [self] result in
             if let topology = result.value {
@@ -372,8 +376,10 @@ final class MirrorCoordinator {
         schedule(after: min(delay, Self.idleInterval)) { $0.runRound(at: time) }
     }
 
-    /// Calls `runRound()` at `time`. The call happens earlier if a planned failover (`--switch`) is running or being
-    /// cancelled, because the source cluster's topics are read-only in the meantime.
+    /// Waits until `time`, and then calls `runRound()`.
+    ///
+    /// The wait ends early if a planned failover (`--switch`) is running or being cancelled. Clients cannot write to
+    /// the source cluster's topics during these operations, so the operations must finish quickly.
     private func runRound(at time: Instant) {
         let isUrgent = { [self] in
             manager.activeTopics.contains { _, state in

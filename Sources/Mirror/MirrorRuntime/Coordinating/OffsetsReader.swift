@@ -55,12 +55,12 @@ final class OffsetsReader {
     private let loop: any EventLoop
     private let entropy: any RandomSource
     private var targets: [TopicPartition: Target] = [:]
-    /// This reader must read all offset commits that were written to `__consumer_offsets` before this time. The mirror
-    /// chooses no new failover offsets until the reader has done so. The value is nil if the reader has caught up in
-    /// all partitions.
+    /// The time up to which this reader must read `__consumer_offsets` to count as caught up, or nil if the reader has
+    /// caught up in all partitions. The mirror waits for the reader to catch up before it chooses the group offsets
+    /// that a failover would commit.
     ///
-    /// The time does not advance while the reader is behind. Otherwise a reader with a constant lag would never catch
-    /// up.
+    /// This time stays fixed while the reader is behind. If the time kept advancing, a reader with a constant lag would
+    /// never reach it.
     private var requiredTime: Timestamp?
     /// The time since which each partition's fetches have failed.
     private var failingSince: [TopicPartition: Instant] = [:]
@@ -82,11 +82,13 @@ final class OffsetsReader {
         }
     }
 
-    /// Reads the partitions of `__consumer_offsets` in `topology`, or no partition if `topology` is nil.
+    /// Makes this reader fetch the partitions of `__consumer_offsets` that `topology` lists. If `topology` is nil, the
+    /// reader stops fetching.
     ///
-    /// The reader starts again at the beginning of a partition in these cases:
-    /// - The source cluster has recreated the topic, or its log no longer agrees with the records that were read.
-    /// - Compaction may have removed a tombstone before the reader fetched it.
+    /// The reader reads a partition again from its beginning in these cases:
+    /// - The source cluster has recreated `__consumer_offsets`.
+    /// - The source partition has diverged from the records that the reader fetched earlier.
+    /// - Compaction might have removed a tombstone before the reader fetched it.
     func follow(_ topology: ClusterTopology?) {
         var current: [TopicPartition: Target] = [:]
         let partitions =
@@ -146,9 +148,11 @@ final class OffsetsReader {
 
     func problem(of partition: TopicPartition) -> String? { targets[partition]?.problem }
 
-    /// Forgets completed transactions in order to free memory. Keeps the transactions that the mirror may still need to
-    /// compute the offsets at which a failover would truncate the logs. `history` determines which transactions are
-    /// still needed.
+    /// Frees memory by forgetting old, completed transactions.
+    ///
+    /// The mirror uses transactions to compute the offsets at which a failover would truncate the logs. For each
+    /// partition, `history` gives the first offset that this computation still needs. Only transactions that end below
+    /// that offset are forgotten.
     func forgetTransactions(before history: CutHistory) {
         for (partition, target) in targets {
             let offset = history.firstNeededOffset(of: partition) ?? target.copy.position

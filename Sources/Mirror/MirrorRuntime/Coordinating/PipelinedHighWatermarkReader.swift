@@ -75,10 +75,10 @@ final class PipelinedHighWatermarkReader {
         }
     }
 
-    /// Passes a time to the callback `then` that is no earlier than the arrival of the current response.
+    /// Calls `then` with a time that is at or after the arrival of the current response.
     ///
-    /// The event loop updates `loop.now` only at the start of each iteration, so the current value may be from before
-    /// the arrival. This method sets a timer in order to read `loop.now` in the next iteration.
+    /// The event loop updates `loop.now` only at the start of each iteration, and the response may have arrived later
+    /// in the current iteration. This method therefore sets a timer, and reads `loop.now` in the next iteration.
     private func readArrivalTime(then: @escaping (Instant) -> Void) {
         loop.scheduleTimer(at: loop.now + .nanoseconds(1)) { [self] in then(loop.now) }
     }

@@ -30,8 +30,10 @@ final class MirrorCopier {
 
     func close() { fetcher.close() }
 
-    /// Creates a `ReplicaCopy` for each mirrored partition that this shard leads and that is being copied or compared
-    /// with the source cluster. Discards the `ReplicaCopy` objects of all other partitions.
+    /// Updates the set of partitions that this event loop copies from the source cluster. A mirrored partition gets a
+    /// `ReplicaCopy` if its leader runs on this event loop, and if its topic is in one of two phases: copying records,
+    /// or finding the offset at which the local log diverges from the source's log. All other `ReplicaCopy` objects are
+    /// discarded.
     func update() {
         var current: [PartitionKey: ReplicaCopy] = [:]
         var partitionCount = 0

@@ -36,9 +36,9 @@ final class ReplicaCopy: CopyTarget {
     /// The offset up to which the local log matches the source cluster's log, or nil while that offset is unknown. The
     /// value is set only in the phase `logAlignment`, in which the mirror compares the two logs.
     private var sharedEnd: Offset?
-    /// The offset at which the latest append began. The mirror waits for the local high watermark to reach this offset
-    /// before it fetches from the source cluster again. This wait keeps the leader from getting far ahead of the
-    /// followers in this cluster.
+    /// The local log end offset before the latest append. The mirror fetches from the source cluster again only when
+    /// the local high watermark has reached this offset. This keeps the local leader at most two appends ahead of its
+    /// in-sync followers.
     private var previousEnd = Offset.zero
     /// True after an append to the local log or a read from it has failed. This object must then be replaced, because
     /// its fetch offset may no longer match the log end offset.
@@ -75,9 +75,10 @@ final class ReplicaCopy: CopyTarget {
             }
             end.maxProducerID = partition.highestAssignedProducerID
         }
-        // An offset gap in a compacted log can mean that the source cluster removed a tombstone before the mirror
-        // copied it. The mirror therefore checks each gap for missed tombstones. It has already checked the gaps below
-        // `mirror.cut.endOffset`. If the log has a gap beyond that offset, resume the check.
+        // Determine whether the mirror still has to check this log for missed tombstones. In a compacted log, an offset
+        // gap can mean that the source cluster removed a tombstone before the mirror copied it. The mirror has already
+        // checked all gaps below the stored failover offset (`mirror.cut.endOffset`), so only a later gap needs a
+        // check.
         end.hasUncheckedGaps =
             !isAligning && partition.settings.cleaning != nil
             && partition.log.copiedGapEnd.rawValue > mirror.cut.endOffset
@@ -107,9 +108,9 @@ final class ReplicaCopy: CopyTarget {
         return end
     }
 
-    /// True if this object is still valid. This broker must still lead the partition in `leaderEpoch`. The topic's
-    /// mirror phase must also still match this object's job, which is either to compare the local log with the source's
-    /// log (`logAlignment`) or to copy records.
+    /// True if this `ReplicaCopy` should continue its work. The work must not have been abandoned, and this broker must
+    /// still lead the partition in `leaderEpoch`. The topic must also still be in the mirror phase for that work:
+    /// `logAlignment` for comparing the local log with the source's log, or a copying phase for copying records.
     var isCurrent: Bool {
         guard !isAbandoned, partition.leader?.leaderEpoch == leaderEpoch,
             let phase = partition.mirror?.topic.phase
@@ -142,13 +143,15 @@ final class ReplicaCopy: CopyTarget {
     }
 
     func append(_ append: PartitionCopy.Append) {
-        // Decide the purpose of the next fetch. The mirror normally alternates between fetching new records and
-        // rereading old records to check for missed tombstones (`TombstoneCheck`). If the records just fetched have
-        // offset gaps, postpone the check and fetch new records again, because each further gap could restart the
-        // check.
+        // Decide whether the next fetch reads new records or continues a `TombstoneCheck`, which rereads old records to
+        // look for missed tombstones. The mirror normally alternates between these two kinds of fetches.
+        //
+        // An offset gap in new records can force the check to start over. If this response has gaps, more gaps may
+        // follow, so fetch new records again and postpone the check.
         isCheckNext = !append.hasGaps
-        // `copy.check` looks for missed tombstones by comparing local records with the source's records. Start that
-        // comparison no lower than the local log start offset, and end the check if nothing is left to compare.
+        // The tombstone check compares local records with the source cluster's records. Make the check skip the offsets
+        // below the local log start offset, because those records are no longer in the local log. End the check if no
+        // offsets remain.
         copy.check?.skip(to: partition.log.logStartOffset)
         copy.concludeCheck()
         guard !isAligning else {
@@ -172,11 +175,12 @@ final class ReplicaCopy: CopyTarget {
         }
     }
 
-    /// True if the mirror must copy the whole log again during a failback (mirroring back to the original cluster).
-    /// That is necessary if this cluster has deleted old records that the source cluster still has.
+    /// True if this cluster has deleted old records that it should still have, and that the mirror's source cluster
+    /// still has. During a failback (mirroring back to the original cluster), the mirror must then copy the whole log
+    /// again.
     ///
-    /// The value is false if the oldest local batch is already past the retention time. The deleted records came before
-    /// that batch, so they are assumed to be past the retention time too.
+    /// Expired records do not count. The deleted records are assumed to have expired if the oldest remaining local
+    /// batch is already past the retention time.
     private var lacksSharedRecords: Bool {
         let log = partition.log
         guard copy.sourceStart < min(log.earliestOffset, start) else { return false }
@@ -229,11 +233,11 @@ final class ReplicaCopy: CopyTarget {
 
     func check(_ response: PartitionCopy.Response) {
         isCheckNext = false
-        // The source cluster's compaction can remove a tombstone before the mirror has copied it. To detect this,
-        // `copy.check` compares the local log with the source's batches in `response`.
+        // The source cluster's compaction can remove a tombstone before the mirror has copied it. To detect a missed
+        // tombstone, `copy.check` compares the local log with the source's batches in `response`.
         //
-        // Skip the comparison if its position is below the local log start offset. The next call of `append` moves the
-        // position up to the log start offset.
+        // The comparison resumes at the offset `copy.check.position`. Do nothing if that offset is below the local log
+        // start offset. The next call of `append` advances `position` to the log start offset.
         guard isCurrent, copy.check?.position ?? .none >= partition.log.logStartOffset else {
             return
         }
@@ -316,9 +320,10 @@ final class ReplicaCopy: CopyTarget {
 
     private func completeAlignment(_ report: inout ClusterMirrorReport.Partition) {
         guard let sharedEnd, let mirror = partition.mirror else { return }
-        // Fail if the local log diverges from the source cluster's log at a lower offset than the `--start` command
-        // expected. The command compares only the log end offsets, so it cannot detect that the two logs have different
-        // records at the same offsets.
+        // The command that starts the mirror (`--start`) estimates how far the local log matches the source cluster's
+        // log. It compares only the log end offsets, so it misses different records at the same offsets. Fail if the
+        // logs actually diverge before the estimated offset, unless the operator has agreed to remove the local
+        // records.
         let expectedEnd = min(partition.log.logEndOffset, Offset(mirror.cut.sharedEndOffset))
         guard start >= expectedEnd || mirror.topic.isConfirmed else {
             report.problem =
@@ -329,12 +334,13 @@ final class ReplicaCopy: CopyTarget {
             return report.isFailed = true
         }
         // Fail if the local log has records that the source cluster lacks, unless the operator has agreed to remove
-        // them. The command that starts the mirror (`--start`) makes the same check, but it can miss such records in
-        // two cases:
+        // them. The `--start` command has already checked for such records before it started the mirror, but the
+        // command can miss them in two cases:
         //
-        // - A producer wrote to the local topic after the command's check.
-        // - The records were written after a planned failover had moved the topic to the other cluster. The command
-        //   does not read that part of the log, because it expects only transaction markers there.
+        // - A producer wrote the records after the command's check.
+        // - A planned failover moved the topic to the other cluster, and the records were written here afterwards. The
+        //   command assumes that the local log has received only transaction markers since a planned failover, and does
+        //   not verify that assumption.
         let ownStart = max(Offset(mirror.cut.ownRecordsOffset), partition.log.logStartOffset)
         guard mirror.topic.isConfirmed || partition.hasOnlyMarkers(from: ownStart) else {
             report.problem =

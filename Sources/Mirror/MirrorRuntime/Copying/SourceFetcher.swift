@@ -18,8 +18,11 @@ protocol CopyTarget: AnyObject {
     /// The earliest time of the next fetch.
     var retryTime: Instant { get set }
     var gapRules: PartitionCopy.GapRules { get }
-    /// The offset of the next fetch if that fetch must reread source records to check for missed tombstones
-    /// (`TombstoneCheck`). The value is nil if the next fetch copies new records.
+    /// The offset from which the next fetch must reread the source cluster's log, or nil if the next fetch copies new
+    /// records.
+    ///
+    /// The source's compaction can remove a tombstone before the mirror has copied it. To detect this, the mirror
+    /// rereads the source's records and compares them with the local log (`TombstoneCheck`).
     var checkOffset: Offset? { get }
 
     /// Returns true if this copy of the partition can accept more batches from the source cluster.
@@ -28,12 +31,11 @@ protocol CopyTarget: AnyObject {
     func isReady(forSourceEpoch leaderEpoch: LeaderEpoch) -> Bool
     /// Appends newly fetched batches to the end of the local log. Called after each successful Fetch response.
     func append(_ append: PartitionCopy.Append)
-    /// Checks whether the mirror has missed a tombstone, by comparing the local log with the source cluster's records.
-    /// If a key exists in the local log but no longer in the source, the mirror may have missed the tombstone of that
-    /// key.
+    /// Compares records of the source cluster with the same part of the local log, to detect tombstones that the mirror
+    /// has missed. A key that exists only in the local log is a sign of a missed tombstone.
     ///
-    /// - Parameter response: The source records that were fetched again at `checkOffset`. Empty if the fetch has
-    ///   failed.
+    /// - Parameter response: The source records from `checkOffset` on, which the mirror has fetched for this
+    ///   comparison. Empty if the fetch has failed.
     func check(_ response: PartitionCopy.Response)
     /// Called if the source cluster's log has diverged from the copy: `epoch` ends at `end` in the source, which is
     /// before the end of the copy (KIP-320).
@@ -154,9 +156,11 @@ final class SourceFetcher {
         schedulePoll(at: loop.now)
     }
 
-    /// Groups the partitions by their leader in the source cluster. The method skips a partition if the source's leader
-    /// epoch is lower than the epoch of the copied records, or if the source has recreated the topic. A Fetch response
-    /// for such a partition could wrongly suggest that the source cluster has lost records.
+    /// Groups the partitions by their leader in the source cluster, so that they can be fetched.
+    ///
+    /// A partition is left out if the source cluster has recreated its topic, or if its leader epoch in the source is
+    /// lower than the epoch of the records that were already copied. In both cases, a Fetch response could wrongly
+    /// suggest that the source cluster has lost records.
     private func groupByLeader() {
         for leader in leaders.values { leader.targets = [] }
         guard let topology else { return }
@@ -293,8 +297,8 @@ final class SourceFetcher {
         for fetch in fetches where assigned.contains(ObjectIdentifier(fetch.target)) {
             let (target, request) = (fetch.target, fetch.request)
             guard let found = results.values[request.partition] else {
-                // Back off only if the request has failed. A source broker that throttles this client also omits
-                // partitions from its response, which is not an error.
+                // The response lacks this partition. Either the request has failed, or the source broker is throttling
+                // this client. Throttling is not an error, so back off only if the request has failed.
                 if let failure = results.failure { backOff(target, "\(failure)") }
                 continue
             }

@@ -77,11 +77,11 @@ extension SourceCluster {
         return configs
     }
 
-    /// Passes a description of each source topic in `configs` to `then`, sorted by topic name. A description has the
-    /// topic's metadata and configs.
+    /// Builds one `MirrorPlanner.Candidate` for each source topic in `configs`. A candidate holds the topic's metadata
+    /// and configs. `then` receives the candidates, sorted by topic name.
     ///
-    /// - Parameter compared: The topics whose descriptions also include the high watermarks. If a partition's high
-    ///   watermark cannot be read, the description has 0 for that partition, and `then` also receives the failure.
+    /// - Parameter compared: The topics whose high watermarks this method also reads and stores in the candidates. If a
+    ///   high watermark cannot be read, the method stores 0 and passes the error to `then`.
     func candidates(
         _ configs: [Identifier: SourceTopicConfigs], comparing compared: Set<Identifier>,
         in topology: ClusterTopology,

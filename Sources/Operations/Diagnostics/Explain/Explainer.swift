@@ -3,11 +3,12 @@ internal import Health
 internal import Model
 internal import TextFormats
 
-/// The analysis behind `martlet explain` (docs/design/tools-and-console.md). The analysis changes nothing in the
-/// cluster. It also works against Apache Kafka, but cannot report the causes of rebalances there.
+/// Diagnoses a topic, a partition or a group for `martlet explain` (docs/design/tools-and-console.md). The explainer
+/// changes nothing in the cluster. It also works against Apache Kafka, but cannot report the causes of rebalances
+/// there.
 ///
-/// The explainer samples offsets once a second until everything that was pending at the start has completed, or until
-/// the observation period ends. A healthy, idle topic or group therefore needs only one sample.
+/// The explainer samples offsets once a second, for at most the observation period. It stops early as soon as it sees
+/// no lagging follower or group, no rebalance, and no partition that is blocked by a transaction.
 public struct Explainer: Sendable {
     /// The default observation period. It exceeds the five seconds between a consumer's automatic commits.
     public static let defaultObservationPeriod = Duration.seconds(7)
@@ -228,8 +229,9 @@ public struct Explainer: Sendable {
             observations = ExplanationChecks.observations(evidence)
             remedy = .restoreCoordinator(TopicPartition(topic.name, number))
         }
-        // A timeout alone does not prove that the coordinator is unavailable. Proof is either a finding with the
-        // severity `error`, or a request attempt that has failed for a reason other than a timeout.
+        // A timeout alone does not prove that the coordinator is unavailable. Report the coordinator as unavailable
+        // only if the health checks of the group's `__consumer_offsets` partition have found an error, or if a request
+        // has failed for a reason other than a timeout.
         let isConfirmed =
             findings.contains { $0.severity == .error } || failure.hasCauseOtherThanTimeout
         let finding =

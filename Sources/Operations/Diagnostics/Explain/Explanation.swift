@@ -62,9 +62,8 @@ public struct Explanation: Sendable {
             return "\(subject) shows no problem, but some evidence is missing."
         }
         let first = findings.first { $0.severity > .note && Self.state(of: $0) == state }
-        // Choose the finding that the summary names as the cause. Normally that is the finding `first`. However,
-        // `first` may only be a consequence of a problem in the cluster. In that case, choose the first finding whose
-        // severity is `error`.
+        // The summary normally names the finding `first` as the cause. If `first` is marked as a possible symptom of an
+        // error in the cluster, name that error instead: it is the first finding with the severity `error`.
         let cause =
             first?.isAttributedToCluster == true ? findings.first { $0.severity == .error } : first
         return "\(subject) is \(state.rawValue)." + (cause.map { " " + $0.problem } ?? "")

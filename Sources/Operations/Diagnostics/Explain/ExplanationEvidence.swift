@@ -43,8 +43,11 @@ struct GroupSample: Sendable {
     var currentRebalance: CurrentGroupRebalance?
     /// The committed offsets, or the start offsets of a share group.
     var offsets: [TopicPartition: Int64] = [:]
-    /// True if no consumer has ever joined the group, which means that its consumers assign their partitions manually.
-    /// The collector sets this property only in the first sample.
+    /// True if the group only stores offsets for consumers that assign their partitions manually. No consumer has ever
+    /// joined such a group.
+    ///
+    /// `Explainer` samples the group at the start and at the end of its observation, and sets this property only in the
+    /// first sample.
     var isSelfAssigned = false
 
     var isRebalancing: Bool {

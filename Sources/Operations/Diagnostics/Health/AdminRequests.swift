@@ -68,8 +68,10 @@ extension Admin {
 }
 
 extension ClientConfiguration {
-    /// Returns the configuration of a client that connects only to `address`, and that does not retry. The connection
-    /// setup is limited only by the operation's timeout, because a shorter limit would fail on a slow link.
+    /// Returns the configuration of a client that connects only to `address` and does not retry.
+    ///
+    /// The timeouts for connecting and for each request are set to twice `operationTimeout`. The client thus waits for
+    /// a slow link until the whole operation times out.
     func direct(to address: ServerAddress) -> ClientConfiguration {
         var direct = self
         (direct.bootstrapServers, direct.isDirect) = ([address], true)

@@ -42,20 +42,22 @@ extension ClientError {
 }
 
 extension ClusterDescription {
-    /// True if the broker that described the cluster reports that it has had no contact with a controller for several
-    /// seconds. Always false for a dedicated controller, whose health report has no `metadataAge`. Also false for
-    /// Apache Kafka, which sends no health report.
+    /// True if this description comes from a broker that has had no contact with a controller for several seconds,
+    /// according to the broker's health report.
+    ///
+    /// The value is always false if the description comes from a dedicated controller, whose health report has no
+    /// `metadataAge`, or from Apache Kafka, which sends no health report.
     var reportsLostContact: Bool {
         healthReport?.isMetadataStale == true && healthReport?.metadataAge != nil
     }
 
-    /// Returns true if the server that sent this `ClusterDescription` is known to have no active controller.
+    /// Returns true if the server that sent this description of the cluster is known to have no active controller.
     ///
-    /// A broker does not answer DescribeQuorum until a controller responds, so the request times out if the quorum is
-    /// lost. However, a slow network also causes a timeout. A timeout therefore shows a missing controller only if the
-    /// broker also reports that it has lost contact with the controller.
+    /// Without an active controller, a DescribeQuorum request to a broker times out. But a slow network causes the same
+    /// timeout. This method therefore returns true for a timeout only if the broker also reports that it has lost
+    /// contact with the controller.
     ///
-    /// - Parameter error: The error of the DescribeQuorum request to the same server.
+    /// - Parameter error: The error of a DescribeQuorum request to the same server.
     func lacksController(quorumError error: ClientError) -> Bool {
         if error.isNoControllerResponse { return true }
         guard reportsLostContact else { return false }

@@ -259,9 +259,11 @@ package struct ClusterInspector: Sendable {
         }
     }
 
-    /// Records in the snapshot which replicas are being added by a reassignment, so that the health checks do not
-    /// report these new replicas as lagging. This method sends a request only if some replica is out of sync. If the
-    /// request fails, the snapshot stays unchanged.
+    /// Finds the replicas that a reassignment is adding, and stores them in `snapshot`. The health checks do not report
+    /// these new replicas as lagging.
+    ///
+    /// This method queries the cluster only if some replica is out of sync. If the query fails, `snapshot` stays
+    /// unchanged.
     func addReassignments(to snapshot: inout ClusterSnapshot) async {
         // Skip ListPartitionReassignments if DescribeQuorum has failed. Brokers forward both requests to the
         // controller, so this request would fail too.

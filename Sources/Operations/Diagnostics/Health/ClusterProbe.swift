@@ -2,12 +2,14 @@ package import ClientRuntime
 internal import Model
 internal import Platform
 
-/// A health check of a cluster that finishes within seconds if any server responds quickly.
+/// A health check of a cluster. The check finishes within seconds if any server responds quickly.
 ///
-/// Each round sends DescribeCluster and then DescribeQuorum to the bootstrap servers and to every unfenced
-/// broker, in parallel. The probe uses only standard requests, so it also works against Apache Kafka. The probe has its
-/// own connections, because a request that a broker forwards to a lost quorum blocks its connection. Callers run one
-/// round at a time.
+/// One run of the check is called a round, and callers run one round at a time. A round sends DescribeCluster and then
+/// DescribeQuorum to the bootstrap servers and to every unfenced broker, in parallel. These are standard requests, so
+/// the check also works against Apache Kafka.
+///
+/// The check does not share its connections with other clients. A broker forwards some requests to the controller.
+/// While the controller quorum is down, such a request blocks the connection on which it was sent.
 ///
 /// A round waits up to the configuration's `operationTimeout` for its first response. `ProbeTimeouts` limits the wait
 /// for the other responses.
@@ -71,13 +73,11 @@ package actor ClusterProbe {
         self.topics = topics
     }
 
-    /// Probes the cluster, and returns the outcome of the last complete probe. If connection errors or timeouts suggest
-    /// a failure, the method repeats the probe to find out whether the failure persists.
+    /// Probes the cluster. If connection errors or timeouts suggest a failure, the method repeats the probe to find out
+    /// whether the failure persists. Returns the outcome of the last probe that ran to completion.
     ///
-    /// The repetitions have a time limit, which depends on the latest probe:
-    ///
-    /// - If no request has timed out, the limit is `confirmationTime`.
-    /// - If a request has timed out, the limit is two thirds of `operationTimeout`.
+    /// The method stops repeating when the total time reaches `confirmationTime`. If a request of the latest probe has
+    /// timed out, the limit is two thirds of `operationTimeout` instead.
     package func probeUntilConfirmed() async -> Outcome {
         let start = SystemClock.monotonic()
         var outcome = await run(awaitsAllServers: true)

@@ -119,9 +119,9 @@ package struct ProbeRound: Sendable {
 
     /// Returns the result of the DescribeQuorum request to the server `source`.
     ///
-    /// A standby controller always rejects DescribeQuorum, so its rejection does not show that the quorum is lost. If
-    /// the standby controller reports that an active controller exists, and a request to another server has timed out,
-    /// this method returns that timeout instead of the rejection.
+    /// There is one exception. If `source` is a standby controller, it rejects the request even though it may know an
+    /// active controller. That rejection does not show that the quorum is lost. If a request to any server has timed
+    /// out in this situation, the method returns the timeout error instead.
     private func quorumResult(of source: (address: ServerAddress, cluster: ClusterDescription))
         -> Result<QuorumDescription, ClientError>
     {

@@ -9,8 +9,9 @@ struct ProbeTimeouts: Hashable, Sendable {
     /// If a probe round ends within this time and no request has timed out, the timeouts return to their minimum.
     private static let fastRoundMax = Duration.seconds(1)
 
-    /// How long a probe round waits for the other servers after the first server has responded. This time includes
-    /// their connection setup and authentication.
+    /// The timeout for the servers' responses. `ClusterProbe` queries several servers at once, and starts this timeout
+    /// when the first server responds. Within the timeout, it must connect to each remaining server, authenticate, and
+    /// receive the response.
     private(set) var response = Self.responseMin
 
     /// The timeout of DescribeQuorum, which the probe sends on an open connection.

@@ -13,21 +13,21 @@ public struct FencedBatch: Hashable, Sendable {
 ///
 /// All instances write as the same idempotent producer. An instance becomes the writer in two steps:
 ///
-/// 1. It appends a record with the next producer epoch. This record is called a *claim*. From then on, the broker
-/// rejects the batches of all earlier epochs (KIP-360).
-/// 2. It reads the topic. If its own claim is the last claim in the topic, the instance is the writer. It has now seen
-/// all records of the other instances, and they cannot append more records without a new claim.
+/// 1. The instance appends a record with the next producer epoch. This record is called a *claim*. From then on, the
+/// broker rejects the batches of all earlier epochs (KIP-360).
+/// 2. The instance reads the topic. If its own claim is the last claim in the topic, the instance is the writer. It has
+/// now seen all records of the other instances, and they cannot append more records without a new claim.
 ///
 /// The instances also elect a writer, but only to avoid fencing each other repeatedly. The two steps are safe even if
 /// several instances believe that they have won the election.
 ///
-/// When a producer ID runs out of epochs, an instance uses the highest epoch for a final claim, which fences that
+/// When a producer ID runs out of epochs, an instance makes a final claim with the highest epoch, which fences that
 /// producer ID. The instances then move to the next producer ID.
 ///
 /// Each claim contains a *token*, a number that encodes both the producer ID and the epoch. A new claim uses the token
-/// of the last claim in the topic, plus 1. The broker can reject the new claim, for example if that last claim was
-/// forged, or if compaction has removed a claim with a higher token. The instance then tries higher tokens until the
-/// broker accepts a claim. Skipping one used producer ID takes a few attempts.
+/// of the last claim in the topic, plus 1. That token can be too low, for example if another client has forged the last
+/// claim, or if compaction has removed a claim with a higher token. In that case, the broker rejects the new claim, and
+/// the instance tries higher tokens until the broker accepts a claim.
 public struct WriterFence: Sendable {
     /// The first producer ID that writers use. Controllers allocate IDs from 0 upwards and never reach this ID.
     private static let firstProducerID: Int64 = 0x7352 << 48

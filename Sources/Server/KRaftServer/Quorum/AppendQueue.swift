@@ -3,11 +3,12 @@ internal import LogStorage
 internal import Model
 private import Synchronization
 
-/// The encoded batches that the controller has appended and that the quorum loop has not written yet, like Kafka's
-/// `BatchAccumulator`. The queue assigns the offsets, so the controller never waits for the quorum loop. Thread-safe.
+/// A thread-safe queue that passes encoded batches from the controller to the event loop that runs Raft, which writes
+/// them to the metadata log. It corresponds to Kafka's `BatchAccumulator`. The queue itself assigns the offsets, so the
+/// controller never waits for that event loop.
 ///
-/// The controller applies its records as soon as the queue has accepted them. The queue therefore drops batches only
-/// when the term ends.
+/// The controller applies records to its state as soon as the queue has accepted them. Dropping a batch would make that
+/// state differ from the log, so the queue drops batches only when this node's term as the Raft leader ends.
 final class AppendQueue: Sendable {
     /// The size at which the queue rejects further appends.
     static let bytesMax = 32 << 20

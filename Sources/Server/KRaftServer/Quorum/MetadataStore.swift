@@ -42,10 +42,11 @@ package final class MetadataStore {
     let openedAt: Timestamp
     package let dataLossMarker: DataLossMarker
     let newVoterMarker: NewVoterMarker
-    /// The metadata log's high watermark before this startup, as stored in the checkpoint files. If the files differ,
-    /// the highest offset is used.
+    /// The high watermark that the metadata log had reached before this startup. The checkpoint file of each log
+    /// directory stores such an offset, and this value is the highest of these offsets.
     ///
-    /// If the log was rolled back and no longer reaches the stored high watermark, the value is zero.
+    /// The value is zero if the metadata log now ends below that offset, for example because the log was restored from
+    /// an old disk snapshot.
     var checkpointedEnd = Offset.zero
     /// The disk space reserved for the metadata log.
     package var reserve: DiskReserve?

@@ -10,12 +10,11 @@ internal import ServerCore
 internal import Telemetry
 internal import Wire
 
-/// The interface through which the metadata loop uses the Raft quorum, like Kafka's `RaftClient`. The client encodes
-/// the controller's records for the `RaftDriver` on the quorum loop, and decodes committed batches for the listener.
-/// Confined to the metadata loop.
+/// The interface through which a node's metadata code uses the Raft quorum, like Kafka's `RaftClient`. The client
+/// encodes the controller's records for the `RaftDriver`, and decodes committed batches for `listener`.
 ///
-/// No method waits for the quorum loop. The client's view of the quorum can be newer than the listener's last
-/// notification.
+/// The client is confined to the metadata event loop. The `RaftDriver` runs on the quorum event loop, and no method of
+/// the client waits for it. The client can return a quorum state that `listener` has not been notified of yet.
 package final class RaftClient {
     package let driver: LoopBound<RaftDriver>
     package weak var listener: (any QuorumListener)?

@@ -8,9 +8,9 @@ extension RaftDriver {
     /// The maximum number of callers that may wait for the voters to confirm this node's leadership. Further callers
     /// immediately receive false.
     private static let confirmationWaitersMax = 10_000
-    /// `confirmLeadership` asks the voters to confirm this node's leadership again once their last confirmation is
-    /// older than this duration. The old confirmation is still usable at that age, so callers do not have to wait for
-    /// the voters' responses.
+    /// The age at which the voters' last confirmation of this node's leadership is due for renewal. If
+    /// `confirmLeadership` finds an older confirmation, it asks the voters for a new confirmation. The renewal starts
+    /// early, while callers can still use the old confirmation, so that they do not have to wait for the voters.
     static let confirmationRenewalAge = Duration.milliseconds(150)
 
     struct ConfirmationWaiter {

@@ -7,11 +7,12 @@ internal import Records
 internal import ServerCore
 internal import Telemetry
 
-/// Saves the records that this node truncates from its metadata log, instead of deleting them. The records are moved to
-/// a separate place on disk, the set-aside store (docs/design/replication.md).
+/// The methods that save the records that this node truncates from its metadata log. The records are moved to a
+/// separate place on disk, the set-aside store (docs/design/replication.md).
 ///
-/// Raft never truncates below the high watermark. After a restart, however, a node does not know its high watermark, so
-/// it may truncate committed records. If the other voters have lost these records, this node may have the only copy.
+/// The truncated records may have been committed. Raft normally protects committed records by never truncating below
+/// the high watermark, but a node that has just restarted does not know its high watermark. If the other voters have
+/// lost the records, the saved records may be the only copy.
 extension RaftDriver {
     private static let setAsideRetryBackoff = Duration.seconds(1)
     /// The longest time for which a leader appends records without committing them. A leader that a majority does not

@@ -27,8 +27,9 @@ package final class RaftDriver {
     /// The maximum number of events that can be queued. Further requests fail with BROKER_NOT_AVAILABLE.
     static let eventsMax = 10_000
 
-    /// The maximum size of the committed batches that wait for the metadata loop to replay them. At this size, the
-    /// driver stops delivering batches.
+    /// The limit on the total size of the committed batches that have been sent to the metadata event loop, but that
+    /// this loop has not replayed yet. At the limit, `RaftDriver` sends no more batches until the replay has made
+    /// progress.
     static let unreplayedBytesMax = 8 << 20
     /// How long a stopping leader waits for the other voters to learn of its resignation.
     static let resignationTimeout = Duration.milliseconds(500)
@@ -137,9 +138,10 @@ package final class RaftDriver {
         run()
     }
 
-    /// Passes an event to the Raft state machine ahead of all pending effects and events. The driver uses this method
-    /// to report the result of the effect that it is executing. The driver also uses this method to report that it has
-    /// appended the controller's batches to the log.
+    /// Passes an event to the Raft state machine with priority. The driver processes this event before the other queued
+    /// events, and before the remaining I/O operations (effects) that Raft has requested.
+    ///
+    /// The driver uses this method to tell Raft the result of an I/O operation, such as an append to the metadata log.
     func handleFirst(_ event: @escaping Event) {
         urgent.append(event)
         run()

@@ -2,20 +2,18 @@ package import Controller
 package import Model
 private import Synchronization
 
-/// A table of broker sessions that lets the Raft event loop answer broker heartbeats while the controller is busy
-/// (decision 0510). Thread-safe.
+/// A cache of the controller's latest heartbeat response to each unfenced broker (decision 0510). Thread-safe.
 ///
-/// A broker's session *opens* when the controller first responds that the broker is unfenced. The session closes when
-/// the controller decides to fence or replace the broker. A heartbeat that is answered from the table also stays in the
-/// controller's queue, and the controller handles it later, in the order of arrival.
+/// While the controller is busy, the Raft event loop answers a broker's heartbeat by repeating the cached response. The
+/// heartbeat also stays in the controller's queue, and the controller handles it later.
 ///
-/// Each answer renews the broker's lease, which is the period in which the broker may assume that it still leads its
-/// partitions. The lease must expire before the broker is fenced. Two rules ensure this:
+/// Every response renews the broker's lease, which is the period in which the broker may assume that it still leads its
+/// partitions. The controller must not fence a broker before that lease has expired. Two rules ensure this:
 ///
-/// - The controller cannot close a session while its queue holds a heartbeat of that broker. The controller therefore
-///   knows about every lease renewal before it fences the broker.
-/// - A heartbeat can request a state change that fences the broker. While such a heartbeat is in the queue, no
-///   heartbeat of that broker is answered from the table.
+/// - The controller removes a broker's cached response before it fences or replaces the broker. It can do so only when
+///   no heartbeat of that broker is queued, so it has seen every lease renewal by then.
+/// - A heartbeat can itself request a state change that fences the broker. While such a heartbeat is queued, the event
+///   loop does not use the broker's cached response.
 package final class BrokerSessionTable: Sendable {
     /// The latest heartbeat response that the controller has sent to an unfenced broker. If the controller is too busy
     /// to answer a later heartbeat of that broker, the event loop that runs Raft may send this response again.
@@ -36,9 +34,8 @@ package final class BrokerSessionTable: Sendable {
         /// heartbeat must wait for the controller to handle it.
         fileprivate let requestsChange: Bool
 
-        /// The earliest acceptable time of the controller's last leadership confirmation (decision 0010). In such a
-        /// confirmation, the voters acknowledge that this controller still leads the quorum. If the last confirmation
-        /// is older than this time, the response to this heartbeat must not renew the broker's lease.
+        /// The response to this heartbeat may renew the broker's lease only if the voters have confirmed, at this time
+        /// or later, that this controller still leads the quorum (decision 0010).
         package var confirmationMin: Instant { arrival - ControllerSettings.confirmationAgeMax }
     }
 
@@ -61,11 +58,11 @@ package final class BrokerSessionTable: Sendable {
         var changeCount = 0
     }
 
-    /// The brokers' sessions. A broker has an entry in either of these cases:
+    /// The heartbeat state of each broker. A broker has an entry while at least one of these conditions holds:
     ///
     /// - A heartbeat from the broker is waiting in the controller's queue.
-    /// - The controller has stored its latest heartbeat response to the broker (`grant`). While the controller is busy,
-    ///   the Raft event loop answers the broker's next heartbeats by repeating the stored response.
+    /// - The entry caches the controller's response to the broker's previous heartbeat (`grant`). While the controller
+    ///   is busy, the Raft event loop answers new heartbeats with this cached response.
     private let sessions = Mutex<[Key: Session]>([:])
 
     /// Records that a heartbeat has arrived and is queued for the controller. The caller must then pass the result to
@@ -89,11 +86,14 @@ package final class BrokerSessionTable: Sendable {
         }
     }
 
-    /// Returns the controller's previous heartbeat response to the broker, so that the caller can respond to
-    /// `heartbeat` without waiting for the controller.
+    /// Returns the response that the controller sent to the broker's previous heartbeat. The caller can answer
+    /// `heartbeat` with the same response, without waiting for the controller.
     ///
-    /// Returns nil if the controller must handle `heartbeat` itself. That is the case if no response is stored, or if
-    /// this heartbeat or another queued heartbeat of the broker requests a change.
+    /// Returns nil if only the controller can answer `heartbeat`. This happens in two cases:
+    ///
+    /// - No previous response is stored.
+    /// - This heartbeat, or another queued heartbeat of the broker, asks the controller to act, for example to fence
+    ///   the broker.
     package func grant(for heartbeat: QueuedHeartbeat) -> Grant? {
         update(Key(heartbeat.request)) { session in
             heartbeat.requestsChange || session.changeCount > 0 ? nil : session.grant
@@ -107,11 +107,13 @@ package final class BrokerSessionTable: Sendable {
         update(Key(request)) { $0.grant = grant }
     }
 
-    /// Removes the sessions of the brokers that match `isEnding`. While a broker has a session, the Raft event loop can
-    /// answer the broker's heartbeats if the controller is busy. After the removal, only the controller answers them.
+    /// Removes the sessions of the brokers for which `isEnding` returns true.
     ///
-    /// Returns false and removes no session if the controller's queue still holds a heartbeat from any of these
-    /// brokers.
+    /// A session stores the controller's response to a broker's heartbeat. While the controller is busy, the Raft event
+    /// loop uses that response to answer the broker's later heartbeats. Removing the session stops these answers.
+    ///
+    /// - Returns: False if a heartbeat from any of these brokers is still waiting in the controller's queue. In that
+    ///   case, no session is removed.
     func close(where isEnding: (BrokerID, BrokerEpoch) -> Bool) -> Bool {
         sessions.withLock { sessions in
             let ending = sessions.filter { isEnding($0.key.broker, $0.key.epoch) }

@@ -173,9 +173,9 @@ extension ControllerDriver {
 
     /// Validates the records, appends them to the metadata log and applies them to the controller's uncommitted state.
     ///
-    /// The method refuses to fence or replace a broker whose heartbeat is still waiting in the controller's queue.
-    ///
-    /// - Throws: NOT_CONTROLLER after such a refusal, or if the append fails. The caller may retry.
+    /// - Throws: NOT_CONTROLLER if the append fails. The same error is thrown if the records would fence a broker, or
+    ///   end its registration, while a heartbeat from that broker is still in the controller's queue. The caller can
+    ///   retry in both cases.
     private func append(_ list: [MetadataRecord], at firstOffset: Offset? = nil)
         throws(ControllerError)
     {
@@ -345,9 +345,10 @@ extension ControllerDriver {
         let (request, pendingBefore) = (heartbeat.request, controller.lastPendingOffset)
         let reply: BrokerHeartbeatReply
         do throws(ControllerError) {
-            // Record the heartbeat even if the controller is overloaded. The Raft event loop may already have responded
-            // to this heartbeat on the controller's behalf. Such a response extends the broker's leadership lease, so
-            // the controller must extend the broker's session too.
+            // Process the heartbeat even if the controller is overloaded, so that the broker's session is extended.
+            // While the controller is busy, the thread that runs Raft can answer heartbeats in its place. The broker
+            // may thus already have a response, which lets the broker act as a partition leader for longer. The
+            // broker's session must not expire during that time.
             reply = try perform { controller, _ throws(ControllerError) in
                 try controller.heartbeat(request, now: loop.clock)
             }

@@ -140,8 +140,9 @@ enum FetchHandler {
             } else if let id = topic?.id {
                 let key = PartitionKey(id, target.key.partition)
                 target.isFollowerDiskFull = isFollowerDiskFull
-                // Only a broker may mark a fetch as part of a log rebuild, because such a fetch makes the leader delay
-                // the removal of tombstones.
+                // A follower sets `logCopy` when it replaces its log with a new copy of the leader's log. The leader
+                // then delays the removal of tombstones. A client must not be able to cause that delay, so ignore the
+                // field unless the request comes from a broker.
                 if !isByNode { target.logCopy = nil }
                 found.append(ResolvedFetchPartition(index: index, key: key, target: target))
             } else {

@@ -17,7 +17,8 @@ internal import WireMessages
 /// - v1: returns the last fetch time and last caught-up time of each replica (KIP-836).
 /// - v2: returns directory IDs and the endpoints of the voters (KIP-853).
 ///
-/// A request with a private tagged field instead receives the controller's own health data (docs/design/health.md).
+/// If the request has the Martlet-specific tagged field `NodeHealthData.tag`, the controller responds with its own
+/// health data instead of the quorum's state (docs/design/health.md).
 enum DescribeQuorumHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeQuorumRequest = try scope.request()

@@ -18,8 +18,9 @@ internal import WireMessages
 /// - v1: adds the offline log directories (KIP-858).
 /// - v2: adds the cordoned log directories (KIP-1066).
 ///
-/// Every heartbeat is queued for the controller. If the controller does not respond in time, the Raft event loop can
-/// respond first, by repeating the controller's previous response from the `BrokerSessionTable`.
+/// The handler queues every heartbeat for the controller. If the controller is too slow to respond, the handler can
+/// respond in its place. To do so, the handler repeats the controller's previous response to that broker, which
+/// `BrokerSessionTable` stores.
 enum BrokerHeartbeatHandler {
     /// How long a heartbeat waits for the controller's response. After this time, the quorum's event loop serves the
     /// heartbeat without the controller, using the session state in the `BrokerSessionTable`.

@@ -64,9 +64,10 @@ package final class CleanerThreadPool: Sendable {
         }
     }
 
-    /// Returns the cleaner thread that will run the next unit of background work for the log `name`. This method may
-    /// create a thread, which opens the log directory and can therefore block. For that reason, the method runs on the
-    /// directory's background thread.
+    /// Returns the cleaner thread that will run the next unit of work for the log `name`, and creates that thread if
+    /// necessary.
+    ///
+    /// Creating a thread opens the log directory, which can block. Call this method only on the `background` thread.
     private func assignThread(to name: TopicPartition, threadCount: Int) -> any Flusher {
         state.withLock { state in
             let index =

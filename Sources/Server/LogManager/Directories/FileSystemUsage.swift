@@ -12,8 +12,9 @@ package struct FileSystemUsage: Equatable, Sendable {
         /// - safety copies of records that were removed from a log (set-aside entries), if the removal lost no data
         /// - local segments that are also in tiered storage
         case low
-        /// The node removes the same files as at the level `low`. In addition, the node removes the logs that it has
-        /// kept so that an operator can restore deleted topics. The oldest of these logs are removed first.
+        /// The node removes all files that it can lose without harm, as for the case `low` above. It also removes the
+        /// logs of deleted topics, oldest first. The node normally keeps these logs for a while, so that an operator
+        /// can restore the topics.
         case critical
     }
 

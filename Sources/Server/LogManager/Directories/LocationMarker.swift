@@ -4,12 +4,13 @@ internal import Model
 package import Ports
 package import ServerCore
 
-/// The marker file that records the host and path at which a registered broker last used a log directory. The file's
-/// name contains a hash of the host name, the listeners and the directory's path.
+/// An empty marker file that identifies where a registered broker last used a log directory. The file's name contains a
+/// hash of the host name, the listeners and the directory's path.
 ///
-/// The marker file shows whether the registered broker has restarted, or whether another broker has started on a copy
-/// of the log directory. The directory ID and the advertised address cannot show this, because both brokers can have
-/// the same values (docs/design/replication.md).
+/// At startup, a broker computes this hash again and compares it with the file's name. After an ordinary restart, the
+/// hashes match. If they differ, the broker might be running on a copy of another broker's log directory. The directory
+/// ID and the advertised address cannot reveal such a copy, because both brokers can have the same values
+/// (docs/design/replication.md).
 package struct LocationMarker: Sendable {
     private static let prefix = ".martlet_location."
     private static let hostNamePath = "/proc/sys/kernel/hostname"

@@ -136,8 +136,11 @@ package final class LogDirectoryHandle: Sendable {
     @discardableResult
     package func markFull() -> Bool { !full.exchange(true, ordering: .acquiringAndReleasing) }
 
-    /// Marks the directory as full and frees a part of the disk reserve, after a write for `purpose` has run out of
-    /// space. The caller retries the write later. Returns true if the directory was not full before.
+    /// Handles a write that has failed because the disk is full. Marks the directory as full, and frees some of the
+    /// directory's emergency disk space so that the caller can retry the write later.
+    ///
+    /// - Parameter purpose: The kind of write, which determines how much of the emergency space the write may use.
+    /// - Returns: True if the directory was not marked as full before.
     @discardableResult
     package func ranOutOfSpace(for purpose: DiskReserve.Purpose, log: Log) -> Bool {
         let isNew = markFull()
@@ -215,11 +218,12 @@ package final class LogDirectoryHandle: Sendable {
         }
     }
 
-    /// Takes the directory offline after an I/O error. Every component of a running broker reports its failures here,
-    /// on any thread. Only the first failure has an effect.
+    /// Takes the directory offline after an I/O error. While the broker runs, all components report their I/O errors
+    /// through this method. The method can be called on any thread. Only the first call has an effect.
     ///
-    /// - Parameter shard: Any shard. That shard makes all shards take the directory's replicas offline, and reports
-    ///   the failure to the controller.
+    /// - Parameter shard: The event loop that handles the failure. Any of the broker's shards (the event loops that own
+    ///   partitions) can do this. The shard reports the failure to the controller, and tells every shard to take its
+    ///   replicas in this directory offline.
     package func fail(
         _ cause: LogError, in partition: TopicPartition? = nil, log: Log,
         notifying shard: LoopBound<any LogMaintainer>
@@ -263,8 +267,9 @@ package final class LogDirectoryHandle: Sendable {
         } catch {
             guard error.isNoSpace else { throw error }
             if markFull() { node.log.error("diskFull", ["directory": path, "cause": error]) }
-            // Create the journal's file even on a full disk. The logs' manifest files will refer to this journal, so
-            // the next startup would treat a missing journal file as data loss.
+            // The disk is full, but the file of the directory's write-ahead journal must still be created. Each log
+            // will record in its manifest file that it uses this journal. If the journal file were missing at the next
+            // startup, the broker would assume that data was lost.
             guard try !JournalFile.hasHeader(in: path, on: node.world.fileSystem) else { return }
             try withReserve { () throws(LogError) in try emptyClosedJournal(node) }
         }

@@ -3,15 +3,17 @@ internal import Model
 internal import Ports
 package import ServerCore
 
-/// The background flushes of one event loop's logs in one log directory (decision 0509). A log is flushed for a
-/// checkpoint, or so that the journal can discard its copies of the log's batches. The directory's `WriteBackScheduler`
-/// decides when a log is flushed.
+/// Flushes logs to disk in the background (decision 0509). There is one instance for each pair of an event loop and a
+/// log directory. The directory's `WriteBackScheduler` decides when a log is flushed.
+///
+/// A log is flushed to advance its recovery point, or to free space in the journal. The journal is the directory's
+/// write-ahead file, which must keep a copy of a log's recent batches until the log is flushed.
 ///
 /// The event loop prepares a flush, and other threads run its four steps:
 ///
 /// 1. The directory's writer thread writes the log's in-memory batches to the segments.
 /// 2. The flusher thread syncs the segments.
-/// 3. The writer thread stores the new synced position in the log's manifest file.
+/// 3. The writer thread records in the log's manifest file how far the log is now synced.
 /// 4. The flusher thread syncs the manifest file.
 package final class LogWriteBack {
     /// One pending flush of one log, which has an entry in the directory's `WriteBackQueue`.
@@ -79,11 +81,11 @@ package final class LogWriteBack {
         }
     }
 
-    /// Records that the log directory has just started the disk I/O that makes new appends durable. Also starts the
-    /// background flushes that are due.
+    /// Stores the current time in `lastCommit`, and starts the background flushes that are due. Call this method when
+    /// the log directory starts the disk I/O that makes new appends durable.
     ///
-    /// The recorded time (`lastCommit`) shows whether the directory is busy with appends. Background flushes run faster
-    /// while the directory is idle.
+    /// A recent `lastCommit` means that the directory is busy with appends. Background flushes run more slowly in a
+    /// busy directory than in an idle directory.
     package func commitsStarted() {
         lastCommit = loop.now
         advance()
@@ -303,9 +305,10 @@ package final class LogWriteBack {
         }
     }
 
-    /// Syncs the manifest files of the jobs' logs, which is the last step of a flush.
+    /// Syncs the manifest files of several logs, as the last step of flushing these logs. Each job is the flush of one
+    /// log.
     ///
-    /// - Parameter syncs: One element for each job. The element is nil if the job's manifest file needs no sync.
+    /// - Parameter syncs: One element for each job. The element is nil if the log's manifest file needs no sync.
     private func syncManifests(_ syncs: [ManifestSync?], of jobs: [Job]) {
         let paths = syncs.flatMap { $0?.paths ?? [] }
         guard !paths.isEmpty, !directory.isOffline else { return finish(jobs) }
@@ -317,8 +320,9 @@ package final class LogWriteBack {
                     job.replica.manifestSynced(sync)
                 }
             }
-            // Ignore a missing manifest file, which means that the log's directory was renamed in the meantime. The
-            // log's records are durable even without this sync of the manifest file.
+            // Ignore a "not found" error. That error occurs if the log's directory was renamed after the sync was
+            // requested, so that the manifest file now has a different path. The log's records are durable even if the
+            // manifest file was not synced.
             if let failure, failure.kind != .notFound {
                 jobs[0].replica.syncFailed(failure, in: writeBack.directory)
             }
@@ -326,8 +330,8 @@ package final class LogWriteBack {
         }
     }
 
-    /// Puts `job`, an unfinished flush of one log, back into the queue of pending flushes. The journal keeps its copies
-    /// of that log's batches until the flush has succeeded.
+    /// Queues `job`, an unfinished flush of one log, so that the flush is tried again. Until the flush succeeds, the
+    /// write-ahead journal keeps its copy of the log's unsynced batches.
     private func requeue(_ job: Job, for reason: WriteBackScheduler.Queue.Reason) {
         let key = ObjectIdentifier(job.log)
         if runningCheckpoints[key] === job { runningCheckpoints[key] = nil }

@@ -1,13 +1,16 @@
 package import Model
 package import Ports
 
-/// An empty marker file in the log directory that a replica has moved out of. The file name identifies the destination:
-/// `martlet_moved.<topic id>.<partition>.<directory id>`. The file is deleted once the controller has recorded the
-/// move.
+/// An empty file that records that a replica has moved to another log directory. The file is in the old directory, and
+/// its name contains the ID of the new directory: `martlet_moved.<topic id>.<partition>.<directory id>`. The node
+/// deletes the file once the controller has recorded the move.
 ///
-/// Without the file, a node that starts while the new directory is offline would create an empty log in the old
-/// directory. The controller would still consider that replica in sync. The file is not hidden, so that `cp -a old/*
-/// new/` copies it.
+/// Until then, the cluster metadata still assigns the replica to the old directory. Suppose that the node restarts
+/// while the new directory is offline. Without this file, the node would create an empty log in the old directory, and
+/// the controller would consider that empty replica in sync.
+///
+/// The file must not be hidden, because operators copy log directories with `cp -a old/* new/`, which skips hidden
+/// files.
 package struct ReplicaMoveMarker: Hashable, Sendable {
     private static let prefix = "martlet_moved"
 

@@ -48,9 +48,9 @@ final class WriteBackScheduler: Sendable {
 
     /// Queues a flush of a log. If a flush of the log is already queued, this method adds `reason` to that flush.
     ///
-    /// Pass `.journaledCommit` before the log writes batches to the journal. The journal then keeps all new entries
-    /// until this flush has succeeded. The entries are needed until then, because the batches are not yet durable in
-    /// the log's segments.
+    /// Before a log writes batches to the write-ahead journal, call this method with the reason `.journaledCommit`. The
+    /// journal has the only durable copy of these batches until the log is flushed. The call makes the journal keep
+    /// every entry that is written from now on, until the flush has succeeded.
     func add(_ id: EntryID, for reason: Queue.Reason, now: Instant) {
         state.withLock { state in
             let position = reason == .journaledCommit ? journal?.retainGroups() : nil
@@ -58,8 +58,8 @@ final class WriteBackScheduler: Sendable {
         }
     }
 
-    /// Removes completed flushes from the queue. The journal keeps its entries until their logs have been flushed, so
-    /// this method also lets the journal discard the entries that no remaining flush depends on.
+    /// Removes completed flushes from the queue, and lets the journal discard the entries that are no longer needed. A
+    /// journal entry is needed until its batches have been flushed to the partition's log.
     func flushesSucceeded(_ ids: [EntryID], on loop: any EventLoop) {
         let now = loop.clock
         state.withLock { state in
@@ -82,11 +82,12 @@ final class WriteBackScheduler: Sendable {
     /// Starts the flushes that are due.
     ///
     /// - Parameters:
-    ///   - load: The log directory's load, as measured by the calling event loop. An outdated `load.lastCommit` is
-    ///     harmless, because the scheduler uses the newest value that any event loop has passed.
-    ///   - firedTimer: The deadline of the timer that has triggered this call, or nil if the caller is not a timer.
-    /// - Returns: The time for which the caller must set a timer that calls this method again, or nil if no new timer
-    ///   is needed.
+    ///   - load: The log directory's load, as measured by the calling event loop. `load.lastCommit` is the time at
+    ///     which the directory last began to make appends durable. That time can safely be outdated, because the
+    ///     scheduler keeps the latest time that any event loop has passed.
+    ///   - firedTimer: The deadline of the timer that has triggered this call, or nil if no timer has triggered it.
+    /// - Returns: The time at which the caller must call this method again, by setting a timer. The result is nil if no
+    ///   new timer is needed.
     func advance(under load: Queue.Load, firedTimer: Instant?, now: Instant) -> Instant? {
         var load = load
         load.pressure = max(load.pressure, journal?.usedFraction ?? 0)

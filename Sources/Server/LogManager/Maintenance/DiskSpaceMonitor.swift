@@ -5,12 +5,15 @@ package import ServerCore
 internal import Synchronization
 internal import Telemetry
 
-/// The monitor that measures the free bytes and inodes of each directory every second. The health model, the metrics
-/// and DescribeLogDirs read its measurements from `NodeHealth`.
+/// The monitor that measures the free bytes and free inodes of each directory every second. It stores the results in
+/// `NodeHealth`, for the health checks, the metrics and DescribeLogDirs.
 ///
-/// Once the logs are open, the monitor also makes the shards free space in a directory that is low on either resource,
-/// and reopens a full directory for writes. Its timer runs on the metadata loop. Each measurement runs on the
-/// directory's background thread, so that a hung disk blocks no event loop.
+/// Once the logs are open, the monitor also acts on the results:
+/// - If a directory is low on bytes or inodes, the monitor asks the shards to delete expired segments.
+/// - If a full directory has space again, the monitor lets that directory accept writes again.
+///
+/// The monitor's timer runs on the metadata event loop. Each measurement runs on the directory's background thread, so
+/// that a hung disk blocks no event loop.
 package final class DiskSpaceMonitor: Sendable {
     private static let interval = Duration.seconds(1)
     /// While a directory is low on space, the monitor triggers log retention once per this number of disk space checks.
@@ -88,8 +91,10 @@ package final class DiskSpaceMonitor: Sendable {
         }
     }
 
-    /// Updates the directory's state. If a full directory has space again, this method also opens a journal that could
-    /// not be opened at startup. Blocks on disk I/O.
+    /// Updates the directory's state from the measured disk usage. Blocks on disk I/O.
+    ///
+    /// If the disk was full at startup, the directory's journal may still be closed. This method opens the journal once
+    /// the disk has space again.
     private func apply(_ usage: FileSystemUsage, to directory: LogDirectoryHandle) {
         do throws(FileError) {
             guard try directory.applyMeasurement(usage) else { return }

@@ -89,9 +89,11 @@ package final class LogMaintenanceScheduler {
 
     // MARK: Journals
 
-    /// Flushes the logs so that all journals become empty. Then calls `done` with the directories whose journal could
-    /// not be emptied and must be replayed at the next startup. This step is needed although the open logs have already
-    /// been synced, because a journal may still have the only durable copy of some batches of a deleted log.
+    /// Flushes the logs during shutdown so that all journals become empty. Syncing the open logs is not enough to empty
+    /// a journal, because the journal can also hold unsynced batches of a log that has been deleted.
+    ///
+    /// - Parameter done: Receives the directories whose journal could not be emptied. The next startup must replay
+    ///   these journals.
     private func drainJournals(_ done: @escaping (Set<DirectoryID>) -> Void) {
         let ids = directories.map(\.handle.id)
         let collector = ResultCollector<Bool>(count: ids.count) { areEmpty in
@@ -301,9 +303,10 @@ package final class LogMaintenanceScheduler {
 
     // MARK: Shutdown
 
-    /// Closes all logs, empties the journals, and writes the checkpoint files and the clean shutdown marker. Finally,
-    /// removes from each log directory the subdirectory that keeps Apache Kafka from starting there (`KafkaGuard`,
-    /// decision 0508).
+    /// Closes all logs, empties the journals, and writes the checkpoint files and the clean shutdown marker.
+    ///
+    /// While the node runs, each log directory contains a guard subdirectory, which prevents Apache Kafka from starting
+    /// on that log directory (`KafkaGuard`, decision 0508). This method removes the guards as its last step.
     package func closeLogs(epoch: BrokerEpoch, _ done: @escaping @Sendable () -> Void) {
         isStopped = true
         // If the logs are still loading, leave them as after a crash, without checkpoints or a clean shutdown marker.

@@ -9,12 +9,14 @@ internal import ServerCore
 /// Reports a replica's log end offset and leader epochs to the controller, which compares the reports of all replicas
 /// to elect a leader (decision 0138).
 extension Partition {
-    /// Returns this replica's log end offset, high watermark and latest leader epochs for the controller's `request`,
-    /// or nil if the replica cannot report them yet. The controller then repeats its request in the next heartbeat
-    /// response.
+    /// Returns this replica's log end offset, high watermark and latest leader epochs, which the controller has asked
+    /// for in `request`.
+    ///
+    /// Returns nil if the replica cannot report these values yet. In that case, the controller repeats its request in
+    /// the next heartbeat response.
     package func logEnd(for request: LogEndRequest) -> ReplicaLogEnd? {
-        // Report only after this replica has applied the requested leader epoch, in which the partition has no leader.
-        // Until then, the log can still change.
+        // The request names a leader epoch in which the partition has no leader. Report the log end offset only once
+        // this replica is in that epoch. In an earlier epoch, the log can still change.
         guard !isOffline, assigned.leaderEpoch == request.leaderEpoch else { return nil }
         // A replica outside the ELR may have committed records that it has never synced to disk. The controller can
         // elect that replica because of the reported log end offset, so the replica syncs its log before it reports.
@@ -32,14 +34,13 @@ extension Partition {
     /// The result omits each epoch in which this replica was the leader but appended no record. Such an epoch does not
     /// make the log more complete.
     ///
-    /// No checksum covers the base offset and the leader epoch of a batch, so corruption can make a log look longer
-    /// than it is. The result therefore treats the log as ending before:
+    /// Corruption can make a log look longer than it is, because no checksum covers a batch's base offset or leader
+    /// epoch. The result therefore excludes two kinds of suspicious records:
     ///
-    /// - The first batch whose leader epoch is higher than the partition's current leader epoch.
-    /// - Any records at the end of the log that log recovery has marked as unreliable.
-    ///
-    /// Unreliable records do count once the replica has fetched further records after them, because a leader has then
-    /// confirmed the log's end. Reporting too low an end offset could let a shorter log win the election.
+    /// - All records from the first batch whose leader epoch is higher than the partition's current leader epoch.
+    /// - Records that log recovery has marked as unreliable, as long as they are the last records in the log. If the
+    ///   replica has since fetched further records, a leader has confirmed the log's end. Excluding the records in that
+    ///   case could let a shorter log win the election.
     func logSummary(epochCount: Int) -> (endOffset: Offset, epochEnds: [OffsetAndEpoch]) {
         var epochEnds: [OffsetAndEpoch] = []
         let impossibleEpoch = log.epochEntries.first { $0.epoch > assigned.leaderEpoch }

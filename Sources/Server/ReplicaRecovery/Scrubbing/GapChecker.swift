@@ -8,14 +8,15 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The component that detects lost segments in a log that was recovered without its manifest file, which lists the
-/// log's segments (docs/design/storage.md). An offset gap in such a log is *unconfirmed*: it can result from compaction
-/// or from a lost segment file. The checker compares these gaps with other replicas, for one partition at a time.
-/// Confined to the shard's event loop.
+/// Checks whether the offset gaps in a log come from compaction or from lost segment files (docs/design/storage.md).
+/// Normally, the log's manifest file answers this question, because it lists the segments. The check is needed if the
+/// log was recovered without that file.
 ///
-/// On a follower, the checker fetches from the leader. On a leader, it fetches from all other replicas, and confirms a
-/// gap as legitimate only if none of these replicas has records in the gap. If another replica has such records, the
-/// checker marks the gap as a range of missing records, which the scrubber then repairs.
+/// The checker fetches the offsets of each gap from other replicas. A follower asks the leader, and a leader asks all
+/// other replicas. If none of them has records in the gap, the gap is harmless. If a replica has such records, the
+/// checker marks them as missing from the local log, and the log scrubber repairs the log.
+///
+/// The checker handles one partition at a time. It is confined to the shard's event loop.
 final class GapChecker {
     private enum Outcome {
         /// The offset gaps are legitimate, because the other replica has no record in them that the local log should
@@ -159,8 +160,9 @@ final class GapChecker {
         }
     }
 
-    /// Fetches the next batches that `comparison` needs from `replica`, and checks on the directory's background thread
-    /// whether these batches have records in the local log's offset gaps.
+    /// Continues the check of whether the offset gaps in the local log come from compaction or from lost segments. The
+    /// method fetches the next batches from `replica`, and passes them to `comparison` on a background thread. It
+    /// repeats these steps until the comparison has a result.
     private func advance(
         _ comparison: GapComparison, with replica: BrokerID, _ check: Check,
         _ completion: @escaping (Outcome) -> Void
@@ -202,9 +204,9 @@ final class GapChecker {
     }
 
     private func confirm(_ partition: Partition) {
-        // Do not declare the log's offset gaps harmless while the log is known to have lost records. After
-        // `confirmGaps`, the broker never checks the gaps again. If the broker then restarted before it had saved the
-        // lost range in the manifest file, it would have no way to rediscover the loss.
+        // `confirmGaps` records that the log's offset gaps are not caused by lost segments, and the broker then never
+        // checks the gaps again. Do not call it while the log is known to have lost records. That loss may not be saved
+        // on disk yet. After a restart, only another check of the gaps would find the loss again.
         guard partition.log.health.missingRanges.isEmpty || partition.assigned.replicas.count == 1
         else {
             return

@@ -7,8 +7,9 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Reports the corrupt or missing offset ranges in `ReplicaHealth.damagedRanges`, and retries their repair until
-/// another replica supplies the records or the log start offset passes them (docs/design/storage.md).
+/// The methods that report a log's corrupt or missing offset ranges (`ReplicaHealth.damagedRanges`) and retry the
+/// repair of these ranges (docs/design/storage.md). The retries for a range end when another replica supplies the
+/// records, or when the log start offset moves past the range.
 extension LogScrubber {
     /// Tracks which corrupt or missing offset ranges of one partition have been reported, and when to retry their
     /// repair.

@@ -22,8 +22,11 @@ final class LogScrubber {
     /// The state of the scrubber's integrity check of one log segment.
     final class SegmentScrub {
         let partition: Partition
-        /// The log directory that contained the segment when this check began. When the check ends, the scrubber starts
-        /// the next check in this directory, even if the replica has moved to another directory in the meantime.
+        /// The log directory that contained the segment when this check began. The value does not change if the replica
+        /// moves to another directory.
+        ///
+        /// The scrubber checks one segment at a time in each directory. When this check ends, the scrubber uses this
+        /// property to continue with the directory's next segment.
         let directory: LogDirectoryHandle
         var scan: SegmentIntegrityScan
         var repair: SegmentRepair?

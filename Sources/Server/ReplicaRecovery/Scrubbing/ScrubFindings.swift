@@ -56,8 +56,9 @@ final class ScrubFindings {
         return corrupt.map(\.segment.baseOffset).sorted()
     }
 
-    /// Updates the gauges, and checks periodically whether the faulty segments still exist. The periodic check finds
-    /// the segments that retention, tiering, a truncation or the removal of the replica has deleted.
+    /// Updates the metrics that count the corrupt segments and the segments that differ between replicas. While such
+    /// segments are recorded, a timer periodically forgets the segments that no longer exist. Retention, tiering, a
+    /// truncation or the removal of the replica can delete a segment.
     private func findingsChanged() {
         metrics.setCorruptSegments(segmentEnds.keys.count { $0.kind == .corrupt })
         metrics.setDifferingSegments(segmentEnds.keys.count { $0.kind == .differing })

@@ -5,8 +5,8 @@ internal import Ports
 internal import ServerCore
 internal import Telemetry
 
-/// The startup step that handles a future log whose current log is missing, for example after a crash during the swap
-/// of the two logs (docs/design/storage.md).
+/// The startup step that handles a partition that has a future log (KIP-113) but no current log. This can happen if the
+/// broker crashes while it replaces the current log with the future log (docs/design/storage.md).
 struct InterruptedSwaps {
     typealias Contents = [DirectoryID: LogDirectory.Contents]
 
@@ -31,9 +31,9 @@ struct InterruptedSwaps {
             + futures.filter { areAllDirectoriesOnline && !isComplete($0.path) }
         var present = Set(contents.values.flatMap { $0.logs.map(\.partition) })
         for (directory, name, path) in futures where present.insert(name).inserted {
-            // The partition has no current log. When the broker replaces a current log with a future log, it first
-            // renames the current log for deletion. If no such renamed log exists, the current log was lost instead,
-            // and the future log may be incomplete.
+            // The partition has no current log. A normal swap starts when the future log is complete, and renames the
+            // current log to `*-delete`. If there is no such directory, the current log was lost, possibly before the
+            // future log had caught up.
             if !evidence.hasDeletedLog(forLogAt: path) {
                 try markAsIncomplete(name, at: path)
             }
@@ -60,8 +60,8 @@ struct InterruptedSwaps {
                     guard let entry else { continue }
                     log.recordsSetAside(entry)
                 } catch {
-                    // Continue after the error, because a full disk must not prevent the broker from starting. The old
-                    // log keeps its name, and the next startup tries again to move it into the set-aside store.
+                    // Only log the error, because a full disk must not prevent the broker from starting. The replaced
+                    // log stays where it is, and the next startup tries to move it again.
                     log.warn("setAsideFailed", ["path": path, "cause": error])
                 }
                 kept.insert(path)

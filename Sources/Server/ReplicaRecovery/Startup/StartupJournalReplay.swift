@@ -66,17 +66,18 @@ final class StartupJournalReplay: Sendable {
             do throws(LogError) {
                 return try attempt()
             } catch {
-                // If the disk is full, release reserved disk space and try again. This space is reserved for writing
-                // buffered batches to their segment files. The journal replay does exactly that for the batches of the
-                // previous broker process, so it is allowed to use the space.
+                // If the disk is full, release the disk space that is reserved for writing buffered batches to their
+                // segment files, and try again. The journal replay is allowed to use this space, because it writes the
+                // batches that the previous broker process had buffered.
                 guard error.isNoSpace,
                     try onDisk({ () throws(FileError) in try reserve.tails.releaseDiskSpace() })
                 else { throw error }
                 return try attempt()
             }
         }
-        // The broker opens the logs next, which needs free disk space. It has already released some reserved disk space
-        // for that purpose, but the journal replay may have used that space up. Release more reserved space.
+        // Release more of the broker's reserved disk space, because the next step, opening the logs, writes files. The
+        // broker already released some space when it found the disk full at startup, but the journal replay may have
+        // used up that space.
         if directory.isFull, !recovery.restoredLogs.isEmpty {
             do throws(FileError) { try reserve.releaseForOpeningLogs() } catch {
                 throw .file(error)

@@ -147,9 +147,10 @@ package final class StartupLogLoader: Sendable {
             return
         }
         let file = RegistrationFile(in: open.handle.path, on: node.world.fileSystem)
-        // Trust the clean shutdown marker only if the registration file contains no broker epoch. A clean shutdown
-        // removes the epoch from that file, so the marker and the epoch normally do not exist together. If both exist,
-        // someone may have copied a running broker's files into this directory after the shutdown.
+        // Trust the clean shutdown marker only if the registration file contains no broker epoch. A running broker
+        // keeps its epoch in that file, and a clean shutdown removes the epoch. If the epoch is still there, someone
+        // may have copied a running broker's files into this directory after the shutdown. The marker says nothing
+        // about the state of such files.
         if file.read() == nil { state.withLock { _ = $0.cleanDirectories.insert(open.handle.id) } }
         do throws(FileError) {
             try file.replace(
@@ -338,9 +339,9 @@ package final class StartupLogLoader: Sendable {
     ) {
         let handle = open.handle
         let (report, loss) = (opened.recoveryReport, opened.health.loss)
-        // If the log may have lost its last records, report the offsets of these records as missing. There is one
-        // exception: log recovery may itself have removed committed records from the log and saved them for an
-        // operator. Recovery has then already reported the loss, so do not report it again.
+        // If records may have been lost at the end of the log, report their offsets as missing. Skip the report if log
+        // recovery has itself moved committed records out of the log (`setAside`), because recovery has already
+        // reported that loss.
         if report.setAside.allSatisfy({ $0.impact != .committed }),
             loss != nil || opened.logEndOffset < contents.highWatermarks[name] ?? .zero
         {
@@ -394,8 +395,8 @@ package final class StartupLogLoader: Sendable {
             return state.pendingDirectoryCount == 0 ? state : nil
         }
         guard let done else { return }
-        // Opening a journal empties it. That is safe now: if the replay of the journal has detected that a log lost
-        // data, the log's manifest file has already recorded the loss.
+        // Opening a journal discards its entries, including any evidence that a log has lost data. That is safe now,
+        // because all logs are loaded and have recorded any such loss in their manifest files.
         for open in directories where done.errorMessage == nil {
             do throws(LogError) { try open.handle.openJournal(node) } catch {
                 handleDirectoryFailure(open, error)
@@ -432,8 +433,8 @@ package final class StartupLogLoader: Sendable {
         for (name, path) in contents?.futures ?? [] {
             handle.background.perform { [self] in
                 do throws(LogError) {
-                    // A future log is opened without a policy for salvaging corrupt records, because the move simply
-                    // starts again if the future log is corrupt.
+                    // Pass no `salvage` policy, so recovery saves no copy of any corrupt data. A future log is only a
+                    // copy of the current log. If the future log is corrupt, the broker copies the current log again.
                     let opened = try PartitionLog.open(
                         name, topicID: nil, in: path,
                         newID: LogIdentity(UUID.random { node.world.entropy.next() }),

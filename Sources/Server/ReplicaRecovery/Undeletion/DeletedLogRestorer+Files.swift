@@ -138,8 +138,9 @@ extension DeletedLogRestorer {
         }
     }
 
-    /// Finishes restoring a log of a deleted topic, if the checkpoint files now contain the log's offsets. From then
-    /// on, a restarted broker can open the log like any other log.
+    /// Performs the last step of restoring a deleted topic's log. This step waits for the checkpoint files to be
+    /// rewritten with the log's offsets, and does nothing before then. After this step, a restarted broker can open the
+    /// restored log like any other log.
     func finishIfCheckpointed(_ restore: Restore, since round: Int) {
         guard let partition = replicaManager.partitions[restore.target],
             !partition.directory.isOffline

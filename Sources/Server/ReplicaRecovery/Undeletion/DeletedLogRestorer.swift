@@ -7,12 +7,13 @@ package import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// The component that retains a shard's logs when their topic is deleted, and puts these logs back when the topic is
-/// undeleted (docs/design/replication.md and decision 0154).
+/// The component that keeps the logs of a deleted topic, and restores these logs if the topic is undeleted
+/// (docs/design/replication.md and decision 0154). Each restorer handles the partitions of one of the broker's event
+/// loops.
 ///
-/// The restorer's actions depend only on the current metadata image and on the files on disk. After a restart, the
-/// restorer therefore retains every log of a deleted topic that it finds, and repeats an interrupted restore from the
-/// beginning.
+/// The restorer decides what to do only from the current metadata image and the files on disk. After a broker restart,
+/// it keeps every log of a deleted topic that it finds. If the restart has interrupted a restore, that restore starts
+/// again from the beginning.
 package final class DeletedLogRestorer: DeletedLogListener {
     /// The restore of one replica's log.
     final class Restore {
@@ -173,9 +174,9 @@ package final class DeletedLogRestorer: DeletedLogListener {
         guard !startsEmpty.contains(key) else { return false }
         let deleted = context.image.deletedTopic(owningLogsOf: key.topicID)
         let source = PartitionKey(deleted?.id ?? key.topicID, key.partition)
-        // If the topic is undeleted with a new topic ID, its old log may belong to another shard, because the topic ID
-        // determines the shard. That shard may not have processed the topic's deletion yet, in which case the old log
-        // is not yet listed as retained.
+        // A deleted topic can be restored under a new topic ID. The topic ID determines which event loop (shard) owns a
+        // log, so the deleted topic's log may belong to another shard. If that shard has not processed the deletion
+        // yet, the `deletedLog` lookup below finds nothing, although the log still exists.
         let mayBeOnOtherShard = source != key && !state.reliesOnData(of: context.nodeID)
         guard mayBeOnOtherShard || replicaManager.storage.deletedLog(source)?.log.hasFiles == true
         else { return false }

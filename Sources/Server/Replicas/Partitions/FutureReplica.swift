@@ -239,8 +239,9 @@ package final class FutureReplica {
             guard let left else { return }
             return try partition.swapLog(for: self, leaving: left, decision)
         }
-        // The current log's start offset may have passed the end of the future log while the future log was being
-        // synced. In that case, `step` restarts the copying of the current log.
+        // While the future log was being synced, the current log's start offset may have advanced beyond the end of the
+        // future log. In that case, call `step`, which empties the future log and copies again from the new start
+        // offset.
         guard log.logEndOffset >= source.logStartOffset else { return step() }
         let missing = try source.bytes(from: next, upTo: source.logEndOffset)
         guard missing <= Int64(Self.chunkBytesMax) else { return step() }
@@ -292,8 +293,8 @@ package final class FutureReplica {
     /// Retries the copy later, after corrupt data was read from the source log. Corruption does not take a directory
     /// offline. The scrubber repairs the data from another replica.
     private func waitForRepair(_ error: LogError) {
-        // If the future log is being written to rebuild the replica from the leader, do not wait for a repair. Fail the
-        // rebuild instead, because the next attempt will fetch the affected records from the leader again.
+        // If this copy is part of a replica rebuild, fail the rebuild instead of waiting for the corrupt data to be
+        // repaired. The next rebuild attempt will fetch intact copies of the corrupt records from the leader.
         guard rebuilder == nil else {
             return partition.reportFailure(of: rebuilder, in: directory, error)
         }
@@ -324,9 +325,9 @@ package final class FutureReplica {
                 directory.markFull()
                 return handleTargetFull()
             }
-            // An error normally takes the future log's directory offline. The exception is a resource shortage, such as
-            // too many open files, while the future log is being copied from the leader (a rebuild). In a rebuild, the
-            // current log is usually in the same directory, and would go offline too.
+            // Take the future log's directory offline, with one exception: a resource shortage, such as too many open
+            // files, during a rebuild. A rebuild copies the leader's log into the future log, usually in the same
+            // directory as the current log. Taking that directory offline would also take the current log offline.
             if rebuilder == nil || !error.isResourceShortage {
                 // Take the directory offline first, so that the future log is not deleted. If the replacement of the
                 // current log has failed halfway, the future log may be the only log that the next startup finds.

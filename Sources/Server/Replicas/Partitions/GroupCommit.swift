@@ -6,16 +6,15 @@ internal import Ports
 internal import ServerCore
 internal import Telemetry
 
-/// Combines the disk syncs of the partitions on one event loop (group commit). In this class, a *commit* makes a
-/// partition's new appends durable on this broker.
+/// Combines the disk syncs of the partitions on one event loop (group commit, see docs/design/storage.md). In this
+/// class, a *commit* makes a partition's new appends durable on this broker.
 ///
-/// In each loop iteration, this class collects the commits for each log directory. It writes commits with little data
-/// to the directory's write-ahead journal. It sends all other commits to the directory's flusher thread in one sync
-/// request.
+/// At the end of each loop iteration, this class submits the queued commits of each log directory, even if earlier
+/// commits of other partitions are still in flight. Small commits go to the directory's write-ahead journal. All other
+/// commits go to the directory's flusher thread in one sync request.
 ///
-/// A partition has at most one commit in flight, which limits the flusher thread's queue. The partition's next commit
-/// covers everything that was appended in the meantime. This class never makes a partition wait for the sync of another
-/// partition (docs/design/storage.md).
+/// A partition has at most one commit in flight, which keeps the flusher thread's queue bounded. Records that are
+/// appended during a commit belong to the partition's next commit.
 final class GroupCommit {
     /// The sync state of a partition.
     enum SyncState {
@@ -224,9 +223,9 @@ final class GroupCommit {
 extension Partition: FlushableReplica {
     package func flushWriteFailed(_ error: LogError, in directory: LogDirectoryHandle) {
         guard error.isNoSpace else { return replicaManager.failDirectory(directory, error, name) }
-        // The disk had no space for the log's in-memory batches, so mark the directory as full. Do not release the
-        // directory's general reserve of disk space here. In-memory batches are allowed to use only the space that is
-        // reserved separately for them, and that space is already used up.
+        // The disk had no space for the batches that the log still holds in memory, so mark the directory as full. A
+        // separate file reserves disk space for such batches, and that space is used up. Do not free any of the
+        // directory's main reserve (`DiskReserve`), because these batches are not allowed to use it.
         guard directory.markFull() else { return }
         context.node.log.error(
             "diskFull", ["directory": directory.path, "partition": name, "cause": error])
@@ -244,9 +243,9 @@ extension Partition: FlushableReplica {
     }
 
     package func manifestSynced(_ sync: ManifestSync) {
-        // If this sync of the manifest file has made a new log start offset durable, call `logStartBecameDurable` now.
-        // That call cannot be left to the partition's next flush, because a flush makes the call only if the flush
-        // itself has made the offset durable.
+        // This sync of the manifest file may have made a new log start offset durable. If so, notify the partition now.
+        // The next flush would not notify the partition, because that flush would see no change in the durable log
+        // start offset.
         let logStart = log.durableLogStartOffset
         sync.completed()
         if log.durableLogStartOffset > logStart { logStartBecameDurable() }

@@ -42,8 +42,8 @@ extension Partition {
         guard part.isFromCoordinator || replicaManager.descriptors.mayOpenFiles() else {
             return .rejected(.failure(.kafkaStorageError, "The broker has too many open files."))
         }
-        // While appends are blocked, a producer's batch normally waits in a queue. If the batch gets here anyway, its
-        // request has timed out in that queue, so return a retriable error.
+        // Reject the batch with a retriable error if appends are blocked. This happens only after the Produce request
+        // has timed out: until its deadline, the request waits in a queue for the block to end.
         guard !areAppendsBlocked else { return .rejected(.failure(.notLeaderOrFollower)) }
         if acknowledgement == .all, leader?.hasEnoughInSync == false, let leader {
             return .rejected(
@@ -85,10 +85,11 @@ extension Partition {
         return append(validated.batch, of: part, epoch: epoch)
     }
 
-    /// The memory budget for batches that are buffered in memory before they are written to their segment file.
+    /// The memory budget for buffering batches before they are written to their segment file, or nil if this partition
+    /// must not buffer batches.
     ///
-    /// The value is nil if the topic acknowledges records before they are durable. The batches of such a topic must be
-    /// written to the file at once, so that they survive `kill -9`.
+    /// Buffering is not allowed if the topic acknowledges records before they are durable. Acknowledged records that
+    /// exist only in a buffer would be lost in a `kill -9`.
     private var tailBudget: TailBudget? { settings.flushBeforeAck ? directory.tailBudget : nil }
 
     /// Returns the outcome for a batch that failed validation. Two causes lead to a second attempt.
@@ -161,11 +162,10 @@ extension Partition {
     /// Appends a validated batch. Rejects a batch from a new producer if the memory limit for producer state is
     /// reached.
     ///
-    /// Finding out whether a producer is new costs an extra lookup, so the method distinguishes two cases:
-    /// - If the batch's sequence number is 0, the method looks up the producer before the append.
-    /// - Otherwise the method tries the append directly, and the log returns an error if the producer is new. If the
-    ///   memory limit allows another producer, the method then repeats the append with `isProducerAdmitted` set to
-    ///   true.
+    /// To save a lookup for most batches, this method checks in advance whether the producer is new only if the batch's
+    /// sequence number is 0. For any other sequence number, the log's append fails if the producer is new. After that
+    /// failure, this method checks the memory limit. If there is room for the producer, the method calls itself again
+    /// with `isProducerAdmitted` set to true.
     private func append(
         _ batch: RecordBatchView, of part: PartitionProduceRequest, epoch: LeaderEpoch,
         isProducerAdmitted: Bool = false

@@ -15,8 +15,9 @@ extension Partition {
         return highWatermark
     }
 
-    /// Requests new checkpoints if the checkpointed recovery point or high watermark is too high. Appends are
-    /// blocked until the new checkpoints have been written.
+    /// Requests a rewrite of the checkpoint files if the log has become shorter, for example after a truncation. The
+    /// rewrite is needed if the files have a higher recovery point than the log, or a high watermark beyond the log end
+    /// offset. Appends are blocked until the files have been rewritten.
     func lowerCheckpointsToLogEnd() {
         if log.logEndOffset < maxCheckpointedHighWatermark {
             // The recovery point of a log with stale entries stays unknown until all checkpoint files are rewritten.

@@ -88,13 +88,12 @@ extension Partition {
         fetchWatches.fireFollowers()
     }
 
-    /// Advances the leader's log start offset to a follower's higher log start offset. This applies only after an
-    /// unclean election, because the leader may have missed a deletion of records before that election
-    /// (docs/design/replication.md).
+    /// Advances the leader's log start offset to a follower's higher log start offset, but only after an unclean
+    /// election (docs/design/replication.md). A leader from such an election can have missed a DeleteRecords request
+    /// that the follower has applied.
     ///
-    /// A follower's higher offset does not prove a missed deletion: the follower may merely have applied retention
-    /// earlier than the leader. The leader therefore deletes only records that it already had before the unclean
-    /// election.
+    /// A missed request can affect only records from before the election, so this method deletes only these records. If
+    /// the follower lacks newer records too, it has merely applied retention earlier than the leader.
     func adoptLogStart(ofFollower offset: Offset) {
         guard leader != nil, settings.mayDeleteRecords, !context.isDeletionHeld else { return }
         let history = context.node.replicaHistory

@@ -30,12 +30,12 @@ extension Partition {
 
     /// Returns true if the follower has disk space for fetched records.
     ///
-    /// On a full disk, the follower is allowed to use the reserved disk space for records of earlier leader epochs. A
-    /// new leader depends on this: it cannot serve all committed records until `min.insync.replicas` replicas have
-    /// stored the records that precede its epoch.
+    /// A new leader cannot serve all committed records until `min.insync.replicas` replicas have stored the records of
+    /// earlier leader epochs. A follower with a full disk is therefore allowed to write such records to its reserved
+    /// disk space.
     ///
-    /// This exception applies only if the leader needs this follower, that is, if the follower is in the ISR or the ISR
-    /// has fewer than `min.insync.replicas` members.
+    /// The follower uses the reserved space for these records only if the leader needs this follower: either the
+    /// follower is in the ISR, or the ISR has fewer than `min.insync.replicas` members.
     func hasSpaceAsFollower(for records: SharedBytes) -> Bool {
         guard directory.isFull else { return true }
         guard isReserveAvailable else { return false }
@@ -45,10 +45,14 @@ extension Partition {
         var batches = RecordBatchSequence(records)
         do throws(RecordBatchError) {
             guard isNeeded, let header = try batches.next()?.header else { return false }
-            // Allow the reserved disk space for transaction markers and for batches of earlier leader epochs. A new
-            // leader cannot serve all committed records until enough followers have stored these earlier batches. In a
-            // mirrored log, allow only markers: the batches carry the source cluster's leader epochs, which cannot be
-            // compared with the local leader epoch.
+            // Two kinds of batches are allowed to use the reserved disk space:
+            //
+            // - Transaction markers.
+            // - Batches from an earlier leader epoch. A new leader cannot serve all committed records until enough
+            //   followers have stored these batches.
+            //
+            // The second rule does not apply to a mirrored log. Its batches carry the source cluster's leader epochs,
+            // which cannot be compared with the local leader epoch.
             return header.isControl
                 || !keepsSourceEpochs && header.partitionLeaderEpoch < assigned.leaderEpoch
         } catch {

@@ -35,9 +35,9 @@ extension Partition {
         // Normally, keep the records below the divergence offset (`point`). Remove all local records instead if both of
         // these conditions hold:
         //
-        // - This broker was down when the operator confirmed a recovery of the metadata quorum (docs/design/quorum.md),
-        //   so the operator has not examined its records.
-        // - The leader has no records below `point`, for example because of retention. The local records below `point`
+        // - An operator confirmed a recovery of the metadata quorum while this broker was down (docs/design/quorum.md).
+        //   The confirmation therefore did not check this broker's records.
+        // - The leader's log starts at or after `point`, for example because of retention. The earlier local records
         //   therefore cannot be compared with the leader's log.
         //
         // The broker saves a copy of the removed records for the operator.
@@ -97,9 +97,8 @@ extension Partition {
         try forgetRemovedUnreliableRecords()
     }
 
-    /// Clears the log's `unreliableOffset` if the log no longer has any records at or after that offset. Log recovery
-    /// sets that offset to mark those records as unreliable. If the offset stayed set, it would cause a needless
-    /// rebuild of the log.
+    /// Clears `unreliableOffset` if the log no longer has any unreliable records, which avoids a needless rebuild of
+    /// the log. `unreliableOffset` is the offset from which the log's records might differ from the leader's records.
     private func forgetRemovedUnreliableRecords() throws(LogError) {
         guard let first = log.loss?.unreliableOffset,
             max(first, log.logStartOffset) >= log.logEndOffset

@@ -31,15 +31,15 @@ extension Partition {
     /// epochs. The local leader does not add its own epoch to such a log.
     var keepsSourceEpochs: Bool { mirror.map { !$0.topic.phase.isDetached } ?? false }
 
-    /// Returns true if this replica must remove the latest epoch from its leader epoch cache, in case that epoch has no
-    /// records.
+    /// Returns true if this replica must remove an *empty epoch* from the end of its leader epoch cache. An empty epoch
+    /// is a leader epoch in which no record was written.
     ///
-    /// The result is normally true for a mirrored log. The source cluster's batches can have lower epochs than the
-    /// empty epoch, and the log would reject these batches.
+    /// A mirrored log normally must remove that epoch. Otherwise, the log would reject the source cluster's batches
+    /// that have a lower epoch.
     ///
-    /// The result is false for a follower whose records have all been deleted. This follower may have missed a
-    /// failback, which turned the local topic into a mirror of the other cluster's topic. The empty epoch is then the
-    /// only evidence that the follower's log dates from before the failback.
+    /// The exception is a follower whose records have all been deleted. The follower might have been offline during a
+    /// failback, which turned its topic into a mirror of the other cluster's topic. The follower keeps the empty epoch,
+    /// because nothing else would show that its log is older than the failback.
     func mustDropEmptyEpoch(asLeader isLeader: Bool) -> Bool {
         let isPurged = log.logStartOffset > .zero && log.logStartOffset == log.logEndOffset
         return keepsSourceEpochs && (isLeader || !isPurged)
@@ -61,8 +61,9 @@ extension Partition {
         return min(stable, max(Offset(mirror.cut.stableOffset), log.earliestOffset))
     }
 
-    /// True if a failover or failback of the cluster mirror still has to remove records from the end of this log. The
-    /// replica must truncate its log to `mirror.cut.endOffset` before it can become the leader.
+    /// True if this log is longer than its cluster mirror allows. When a mirror fails over or fails back, it chooses
+    /// the offset at which each log must end (`mirror.cut.endOffset`). This replica must truncate its log to that
+    /// offset before it can become the leader.
     package var hasRecordsBeyondCut: Bool {
         guard let mirror, log.logEndOffset.rawValue > mirror.cut.endOffset else { return false }
         return mirror.topic.phase == .logTruncation
@@ -99,12 +100,12 @@ extension Partition {
                 + "source cluster, or fail over with martlet cluster-mirrors --stop."
             return .rejected(.failure(.policyViolation, message))
         }
-        // The request writes a transaction marker for a local transaction. A mirrored log normally has no records of
-        // local transactions, so acknowledge the marker without appending it. In two cases, the log may have such
-        // records, so return a retriable error instead:
-        // - A failover is in progress. Another replica may already have accepted records of the transaction.
-        // - A failback is in progress, and has not yet removed the locally produced records. If the failback is
-        //   cancelled, these records stay, and their transaction needs the marker.
+        // The request writes the commit or abort marker of a transaction that ran in this cluster. A mirrored log
+        // normally has only records from the source cluster, so acknowledge the marker without appending it. Return a
+        // retriable error instead in two cases, in which the partition may have records of the transaction:
+        // - A failover is making the topic writable. Another replica may already have accepted such records.
+        // - A failback is turning the topic into a mirror again, and has not yet removed the records that were produced
+        //   in this cluster. If the failback is cancelled, these records stay and need the marker.
         return topic.phase == .stopping || mirror.cut.keepsOwnRecords
             ? .rejected(.failure(.notLeaderOrFollower))
             : .appended(ProducePartitionResult(), requiredOffset: .zero)
@@ -142,27 +143,25 @@ extension Partition {
         }
     }
 
-    /// Returns the offset to which the log must be truncated in order to remove the records from `offset` on. Normally
-    /// the result is `offset` or the log start offset, whichever is higher.
+    /// Returns the offset at which to truncate the log in order to remove the records from `offset` on.
     ///
-    /// A failback (mirroring back into the former source cluster) has two exceptions:
+    /// For an ordinary log, the result is `offset` or the log start offset, whichever is higher. For a log that is
+    /// mirrored from another cluster, the result can be below the log start offset.
     ///
-    /// - The result can be below the log start offset, because the two clusters have different records from `offset`
-    ///   on.
-    /// - The result empties the log if a truncation at `offset` could lose a key. This happens if compaction has
-    ///   removed the key's old record, and the truncation would remove its newer record. The mirror then copies the
-    ///   whole log again.
+    /// During a failback (mirroring back into the former source cluster), a truncation at `offset` can lose a key
+    /// entirely: compaction has removed the key's old record, and the truncation would remove the newer record. If that
+    /// is possible, this method returns an offset that empties the log, and the mirror copies the whole log again.
     ///
-    /// The second exception also applies to a newly elected leader after a failover has interrupted the failback. If
-    /// that leader empties its log, the failover is reported as incomplete.
+    /// A failover can interrupt the failback. A newly elected leader then empties its log under the same condition. If
+    /// it does, the failover is reported as incomplete.
     func truncationTarget(removingFrom offset: Offset) -> Offset {
         guard let mirror else { return max(offset, log.logStartOffset) }
-        // Detect a failback that a failover has interrupted. A failback mirrors a topic back into its former source
-        // cluster.
+        // Check whether this replica became the leader during an unfinished failback (mirroring back into the former
+        // source cluster). That happens if the operator starts a failover before the failback is complete.
         //
-        // Before the failback truncates the log, it sets `stableOffset` to zero, which hides all records from
-        // `read_committed` consumers. The mirror raises `stableOffset` again after it has copied the log. If the value
-        // is still zero, the failback has not finished.
+        // A `stableOffset` of zero identifies an unfinished failback. The failback sets that offset to zero before it
+        // truncates the log, to hide all records from `read_committed` consumers. It raises the offset only after it
+        // has copied the log.
         let isInterruptedFailback = follower == nil && mirror.cut.stableOffset == 0
         if mirror.topic.phase == .logTruncation || isInterruptedFailback,
             mayLackSharedRecords(below: offset)
@@ -177,35 +176,37 @@ extension Partition {
     /// remove the newer record too.
     func mayLackSharedRecords(below offset: Offset) -> Bool {
         guard let mirror else { return false }
-        // `cleanedUpTo` covers only this replica's own compaction. The replica may also have fetched records that were
-        // already compacted, which shows as offset gaps. Check for such gaps only in a failback (mirroring back into
-        // the former source cluster). In a failover, the gaps come from the source cluster and are harmless.
+        // `cleanedUpTo` shows only how far this replica has compacted its own log. The replica may also have fetched
+        // records that a leader had already compacted, which leaves offset gaps. In a failover, such gaps come from the
+        // source cluster and are harmless. They matter only in a failback, which mirrors back into the former source
+        // cluster.
         //
-        // A failback normally truncates in the phase `logTruncation`. A replica that was down in that phase truncates
-        // later, so a truncation at or below the end of the two clusters' common records counts as a failback too.
+        // A failback normally truncates the log in the phase `logTruncation`, but a replica that was down in that phase
+        // truncates later. To cover such a replica, also assume a failback if `offset` is at or below
+        // `sharedEndOffset`, the offset up to which both clusters have the same records.
         let mayBeFailback =
             mirror.topic.phase == .logTruncation || offset.rawValue <= mirror.cut.sharedEndOffset
         return log.cleanedUpTo > offset || mayBeFailback && mayHaveCopiedCompaction(beyond: offset)
     }
 
-    /// Returns true if this replica may have fetched its records from a log that was already compacted beyond `offset`.
+    /// Returns true if this replica may have fetched from a leader that had already compacted its log past `offset`.
     ///
-    /// A Fetch response does not show how far the sender's log is compacted, but compaction leaves offset gaps. The
-    /// result is true in either of these cases:
+    /// A Fetch response does not say how far the leader has compacted, so this method looks for the offset gaps that
+    /// compaction leaves. The result is true in either of these cases:
     ///
     /// - This log has a gap at or above `offset`.
-    /// - This log has copied a gap below `offset` from the sender, and also has data records at or above `offset`.
-    ///   Transaction markers do not count as data records.
+    /// - The fetched batches had a gap below `offset`, and this log has records other than transaction markers at or
+    ///   above `offset`.
     private func mayHaveCopiedCompaction(beyond offset: Offset) -> Bool {
         log.isCompacted(from: offset)
             || settings.cleaning != nil && log.copiedGapEnd > log.logStartOffset
                 && !hasOnlyMarkers(from: offset)
     }
 
-    /// Returns whether removing the committed batches from `offset` on counts as data loss.
+    /// Classifies the removal of the committed batches from `offset` to the end of the log.
     ///
-    /// The removal does not count as data loss if a cluster mirror removes only transaction markers. For example, a
-    /// planned failover (`--switch`) removes only the markers of empty transactions.
+    /// Returns `.noLoss` if a cluster mirror removes only transaction markers, as happens in a planned failover
+    /// (`--switch`). Otherwise returns `.committed`, which means that committed data is lost.
     func impactOfRemovingCommitted(from offset: Offset) -> SetAsideImpact {
         (isMirrored || precedesFailover) && hasOnlyMarkers(from: offset) ? .noLoss : .committed
     }
@@ -236,9 +237,8 @@ extension Partition {
 
     /// Rounds `cutEnd` up to the end of a batch, because a log can be truncated only between batches.
     ///
-    /// `cutEnd` is the offset at which a mirror's failover should truncate the log. The mirror can derive this offset
-    /// from a consumer group offset that a transaction has committed, and a group offset can point into the middle of a
-    /// batch.
+    /// - Parameter cutEnd: The offset at which a mirror's failover should truncate the log. The mirror sometimes
+    ///   chooses a consumer group's committed offset for this purpose, so the offset can lie inside a batch.
     private func endOfLastBatch(below cutEnd: Offset) throws(LogError) -> Offset {
         guard cutEnd > log.logStartOffset else { return cutEnd }
         var batches = try log.read(
@@ -250,9 +250,11 @@ extension Partition {
         return header.nextOffset
     }
 
-    /// Makes an elected replica of a mirrored topic the leader. A failover or a failback can require the log to end at
-    /// a given offset (the cut). If the log has records beyond that offset, this method first copies them to the
-    /// set-aside store and truncates the log.
+    /// Starts to lead a mirrored partition after the controller has elected this replica.
+    ///
+    /// After a failover or a failback, the log may have to end at a given offset (the cut). If the log has records
+    /// beyond that offset, this method first saves them outside the log, where an operator can export them, and
+    /// truncates the log.
     package func truncateToCutAndLead() {
         guard role == .idle, assigned.leader == context.nodeID, !isOffline, !isWaitingToLead,
             !lifecycle.isPaused, let mirror
@@ -262,9 +264,9 @@ extension Partition {
             var end = Offset(mirror.cut.endOffset)
             if mirror.topic.phase == .stopping { end = try endOfLastBatch(below: end) }
             guard end < log.logEndOffset else {
-                // The log has no records to remove. But its latest leader epoch is from before the failover, so
-                // `hasRecordsBeyondCut` treats the log as not truncated yet, and keeps the replica from leading. Start
-                // the current leader epoch in the log to show that the truncation is done.
+                // The log has no records to remove. However, `hasRecordsBeyondCut` is still true, because the log's
+                // latest leader epoch is from before the failover. The replica cannot lead while that property is true.
+                // Add the current leader epoch to the log, which makes the property false.
                 try log.beginEpoch(assigned.leaderEpoch)
                 return becomeLeader(assigned, isFromResponse: false)
             }

@@ -38,9 +38,11 @@ extension Partition {
         if target !== directory { copy(into: target, resuming: copied, for: nil) }
     }
 
-    /// The log directory for the future log that replaces the current log when this replica is rebuilt from the leader.
-    /// If the replica is being moved to another log directory, this is the move's target directory, so that the rebuild
-    /// also completes the move.
+    /// The log directory in which a rebuild creates this replica's new log. A rebuild replaces the replica's log with a
+    /// new copy from the leader.
+    ///
+    /// Normally this is the replica's current directory. If the replica is being moved to another directory, this is
+    /// the target directory, so that the rebuild also completes the move.
     var rebuildDirectory: LogDirectoryHandle { future?.directory ?? directory }
 
     /// Starts to rebuild this replica, by creating a future log that will replace the current log. The future log gets
@@ -54,8 +56,8 @@ extension Partition {
         copy(into: target, for: rebuilder)
     }
 
-    /// Discards the future log that was being copied from the leader to rebuild this replica. If the replica was also
-    /// being moved to another log directory, this method restarts the move.
+    /// Stops rebuilding this replica from the leader's log, and discards the incomplete new log. If the replica was
+    /// also moving to another log directory, this method restarts the move.
     func abandonCopyFromLeader() {
         guard lifecycle.source == .leader, let target = future?.directory else { return }
         discardReplacement()

@@ -93,8 +93,8 @@ extension Partition {
         }
     }
 
-    /// Logs an error that has occurred during a truncation, and handles a storage error as the replica fetcher does.
-    /// The follower resumes fetching after `truncationRetryBackoff`.
+    /// Logs the error of a failed truncation, and lets the follower resume fetching after `truncationRetryBackoff`. A
+    /// storage error is also passed to `storageFailed`, which can take the log directory offline.
     private func truncationFailed(_ error: LogError) {
         context.node.log.write(
             .warn, "replicaAppendFailed", peer: name.description, ["cause": error])

@@ -7,21 +7,26 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Decides when a follower must replace its log with a copy of the leader's log (decisions 0350 and 0507).
+/// Decides when a follower must rebuild its log, which means replacing the log with a new copy from the leader
+/// (decisions 0350 and 0507).
 ///
-/// The follower records the cause in its `ReplicaHealth`, and keeps appending the fetched batches as a Kafka follower
-/// does. The current log stays in use until the `ReplicaRebuilder` has completed the future log that replaces it.
+/// The follower records the reason for the rebuild in its `ReplicaHealth`. The `ReplicaRebuilder` then writes the new
+/// copy. Until the copy is complete, the follower keeps using its current log and appends fetched batches to it as
+/// usual.
 extension Partition {
     // MARK: The follower
 
-    /// Starts a rebuild of the log if offset gaps in the fetched records show that this follower may have missed a
-    /// tombstone or a transaction marker. Call this method before the follower appends the records.
+    /// Checks whether the leader's compaction may have removed a tombstone or a transaction marker before this follower
+    /// could fetch it. The sign of this is an offset gap in the fetched `records`. If there is such a gap, the follower
+    /// starts to replace its log with a new copy from the leader.
+    ///
+    /// Call this method before the follower appends `records`.
     func checkForMissedCompaction(in records: SharedBytes, leaderHighWatermark: Offset)
         throws(LogError)
     {
-        // Replace this log with a copy of the leader's log only if the topic is compacted. In any other topic, an
-        // offset gap may mean that the leader has lost records. The copy could then lack records that this replica
-        // still has.
+        // Rebuild the log only if the topic is compacted. Without compaction, an offset gap in the fetched batches may
+        // mean that the leader has lost records that this follower still has. A rebuild replaces the follower's log
+        // with a copy of the leader's log, so the follower would lose these records too.
         guard !lifecycle.isSwapping else { return }
         if settings.cleaning != nil,
             let end = try endOfMissedRecords(in: records, leaderHighWatermark: leaderHighWatermark)
@@ -72,8 +77,8 @@ extension Partition {
             below: isMirrored ? leaderHighWatermark : Offset(.max))
     }
 
-    /// Resumes the rebuild of the log from the leader in a new leader epoch, if the log needs a rebuild. Call this
-    /// method before the first fetch.
+    /// If this follower's log must be rebuilt as a fresh copy of the leader's log, resumes that rebuild. Call this
+    /// method when a new leader epoch begins, before the follower's first fetch.
     func resumeRebuild() {
         guard rebuildCause != nil else { return }
         rebuilder = ReplicaRebuilder(
@@ -127,18 +132,20 @@ extension Partition {
 
     private var deleteRetention: Duration { settings.cleaning?.deleteRetention ?? .zero }
 
-    /// Records on the leader that a follower is fetching this log in order to rebuild its own log. Returns an error
-    /// result if this log is not currently a safe source for a rebuild, and nil otherwise.
+    /// Handles a fetch from a follower that is rebuilding its log, by updating the leader's record of the rebuild's
+    /// progress. Returns nil if the fetch can proceed. Returns an error if this replica is not the leader, or if a log
+    /// that is rebuilt from this log could lack records.
     func recordCopy(_ copy: LogCopyField, from offset: Offset) -> FetchPartitionResult? {
         guard let isHighWatermarkCurrent = leader?.isHighWatermarkCurrent else {
             return .failure(.notLeaderOrFollower)
         }
-        // Reject the follower's rebuild if the rebuild could lose records. There are two such cases:
+        // The follower wants to replace its log with a copy of this log. Reject the fetch in the two cases in which the
+        // copy could lack records:
         // - This log has an offset gap that has not been checked against another replica. The gap may be a lost segment
         //   whose records the follower still has.
-        // - This leader was just elected, and its high watermark is still below the offset up to which the log has been
-        //   compacted. The follower could stop copying at that high watermark. Compaction may have kept a key's record
-        //   only above that offset, so the rebuilt log would lack the key.
+        // - This leader was just elected, and its high watermark still lies inside the compacted part of the log.
+        //   Compaction may have left a key's only record above the high watermark. If the follower stopped copying at
+        //   the high watermark, the copy would lack that key.
         guard log.health.unconfirmedGaps.isEmpty,
             isHighWatermarkCurrent || !log.isCompacted(from: highWatermark)
         else { return .failure(.offsetNotAvailable) }

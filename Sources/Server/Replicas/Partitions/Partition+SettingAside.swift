@@ -125,13 +125,12 @@ extension Partition {
     /// broker keeps a copy of the removed records, and stores this classification with the copy.
     private func impactOfKeeping(_ removal: Removal) -> SetAsideImpact {
         guard context.isDeletionHeld else { return removal.impact ?? .possiblyCommitted }
-        // An operator has recovered the metadata quorum, and has not confirmed the recovery yet. The ISR in the
-        // recovered metadata may be outdated, so a replica that lacks committed records may have become the leader.
-        // Records can then look uncommitted although they were committed. To be safe, classify the records more
-        // pessimistically:
+        // An operator has recovered the metadata quorum, and has not confirmed the recovery yet. The recovered ISR can
+        // be outdated, so the current leader might lack committed records. The records that this replica removes can
+        // then look uncommitted although they were committed. To be safe, assume a worse case:
         //
-        // - If the records seem safe to delete (`removal.impact` is nil), count them as possibly committed.
-        // - Otherwise, count them as committed.
+        // - If the removed records look safe to delete (`removal.impact` is nil), treat them as possibly committed.
+        // - Otherwise, treat them as committed.
         return removal.impact == nil ? .possiblyCommitted : .committed
     }
 
@@ -171,8 +170,10 @@ extension Partition {
 
     // MARK: Logs that recovery has repaired
 
-    /// Prepares a recovered log for the role that `state` assigns to this replica. A leader keeps the records that log
-    /// recovery has marked as unreliable, because a leader cannot fetch these records again.
+    /// Prepares a recovered log for the role that `state` assigns to this replica.
+    ///
+    /// Log recovery may have marked some records as possibly different from the leader's records. If this replica is
+    /// now the leader, it has no other leader to fetch them from, so it keeps the records and clears the mark.
     func prepareRecoveredLog(for state: ReplicaAssignmentState) {
         do throws(LogError) {
             let isOnlyReplica = state.replicas == [context.nodeID]
@@ -236,9 +237,11 @@ extension Partition {
         }
     }
 
-    /// Stores a report of lost records in the log directory's `SetAsideStore`. That store normally keeps records that
-    /// were removed from a log, but this entry only describes the loss. Calls `stored` on this event loop once the
-    /// entry is durable.
+    /// Reports that this replica has lost records, by adding an entry to the log directory's `SetAsideStore`. Most
+    /// entries in that store contain records that were removed from a log. The new entry contains only a description of
+    /// the loss.
+    ///
+    /// - Parameter stored: Called on this event loop once the entry is durable.
     private func reportLostRecords(
         _ reason: SetAsideReason, offsets: Range<Offset>?, stored: @escaping () -> Void
     ) {

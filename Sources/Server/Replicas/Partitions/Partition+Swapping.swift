@@ -28,19 +28,19 @@ extension Partition {
         try writeMoveMarker(to: moved.directory)
         let fileSystem = context.node.world.fileSystem
         do throws(LogError) {
-            // Move the future log to the path at which startup looks for it after a crash (`completePath`). This must
-            // be durable before the current log is renamed.
+            // Move the future log to `completePath`, where startup looks for it after a crash. This move must be
+            // durable before the current log is renamed.
             //
-            // The move is necessary only if a follower has rebuilt its log by copying the leader's log. During that
-            // copy, the new log's directory is named as if the log were deleted.
+            // Usually the future log is already at that path. The exception is a future log that a follower has rebuilt
+            // from the leader's log. Its directory has a `-delete` name, so that a restarted broker cannot mistake an
+            // incomplete copy for a usable log.
             if case let path = completePath(of: moved), path != moved.log.directory,
                 moved.log.isOnDisk
             {
                 try Self.renameDurably(moved.log.directory, to: path, on: fileSystem)
             }
-            // Rename the current log's directory so that its name contains the future log's unique ID. This rename
-            // happens only when the future log is complete. After a crash, the new name therefore proves to the broker
-            // that the future log is complete.
+            // Record on disk that the future log is complete, by adding its unique ID to the name of the current log's
+            // directory. If the broker finds this name after a crash, it knows that the future log is safe to use.
             return try log.renameForReplacement(moved.log.manifestHead.logID.uuid)
         } catch {
             // Undo the rename of the future log, but only if the current log has not been renamed. If the current log
@@ -52,8 +52,8 @@ extension Partition {
         }
     }
 
-    /// Returns the path at which the future log must be stored before it replaces the current log. If the broker
-    /// crashes during the replacement, the next startup looks for the future log at this path.
+    /// Returns the path that the future log's directory must have just before the future log replaces the current log.
+    /// If the broker crashes during the replacement, the next startup looks for the future log at this path.
     private func completePath(of moved: FutureReplica) -> String {
         guard moved.directory === directory else { return moved.log.directory }
         return directory.path(ofFuture: name, moved.log.manifestHead.logID.uuid)
@@ -103,15 +103,17 @@ extension Partition {
         }
     }
 
-    /// Replaces the current log, which has already been renamed, with the complete and durable future log. Blocks
-    /// briefly on disk I/O. Restores the old log if the future log cannot be renamed or opened.
+    /// Replaces the partition's old log with the future log, which must be complete and durable. Blocks briefly on disk
+    /// I/O.
     ///
-    /// The old log is renamed first. If the process crashes between the two renames, the next startup finds a future
-    /// log without a current log and promotes it.
+    /// The caller must already have renamed the old log's directory. This method then renames the future log to take
+    /// the old log's place. If the future log cannot be renamed or opened, the method restores the old log. If the
+    /// process crashes between the two renames, the next startup finds only the future log, and makes it the current
+    /// log.
     ///
-    /// - Parameters:
-    ///   - path: The path of the renamed old log, or nil if it has no files.
-    ///   - decision: The result of `decideReplacement`, which decides whether the old log is deleted or set aside.
+    /// - Parameter path: The path of the renamed old log, or nil if the old log has no files.
+    /// - Parameter decision: The result of `decideReplacement`. It determines whether the old log is deleted or kept
+    ///   for an operator.
     func swapLog(
         for moved: FutureReplica, leaving path: String?, _ decision: RemovalPolicy.Decision
     ) throws(LogError) {
@@ -151,18 +153,20 @@ extension Partition {
         }
     }
 
-    /// Indicates whether the old log may contain committed records that the rebuilt log lacks.
+    /// Indicates whether committed records might be lost when this follower replaces its log with a new copy of the
+    /// leader's log (a rebuild).
     ///
-    /// The value is `.noLoss` if the only reason for the rebuild is that this replica may have missed tombstones or
-    /// transaction markers that the leader has compacted away. An outage can cause many such rebuilds, and their old
-    /// logs could fill the disk. The value `.noLoss` allows the broker to delete these logs when disk space is low.
+    /// The value is `.noLoss` if the follower rebuilds its log only because it might have missed tombstones or
+    /// transaction markers that the leader has compacted away. The broker can then delete the replaced log when disk
+    /// space is low. This matters because an outage can cause many such rebuilds, and the replaced logs could fill the
+    /// disk.
     ///
-    /// The value is `.possiblyCommitted` if the rebuild has another reason, or if the leader's log may be incomplete.
-    /// For example:
+    /// The value is `.possiblyCommitted` if the rebuild has another reason, or if the leader's log might itself lack
+    /// records. For example:
     ///
-    /// - A leader that runs Apache Kafka does not detect that it has lost segments.
-    /// - After an unclean election, the leader may lack a key's newest record. If compaction has already removed the
-    ///   key's older records, the leader has no record of that key at all.
+    /// - The leader runs Apache Kafka, which does not detect lost segments.
+    /// - The partition has had an unclean election. The leader might then lack a key's newest record, and compaction
+    ///   might already have removed the key's older records.
     private var impactOfReplacedLog: SetAsideImpact {
         let isOrdinary =
             rebuildCause == .missedCompaction && !context.isDeletionHeld

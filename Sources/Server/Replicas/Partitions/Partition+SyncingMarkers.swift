@@ -6,14 +6,16 @@ internal import ServerCore
 /// `flush.before.ack=false` (docs/design/coordinators.md).
 ///
 /// The coordinator never resends a marker once it has recorded that the transaction is complete. If a power failure
-/// then removed the marker, the transaction would stay open in the partition. It would block `read_committed`
-/// consumers, and the producer's next commit marker would commit its aborted records.
+/// removed an unsynced marker after that point, the transaction would stay open in the partition and block
+/// `read_committed` consumers. If the lost marker was an abort marker, the producer's next commit would also commit the
+/// aborted records.
 extension Partition {
-    /// True if this replica must sync its log before it acknowledges further records.
+    /// True if this replica must sync its log before it acknowledges further records. A sync is needed in three cases:
     ///
-    /// The value can be true even with `flush.before.ack=false`. For example, with `flush.before.ack=true`, the log
-    /// buffers batches in memory until the next sync. If the config then changes to false, the buffered batches still
-    /// need that sync. Otherwise `kill -9` would lose them.
+    /// - The topic has `flush.before.ack=true`.
+    /// - The log still buffers batches in memory, for example because `flush.before.ack` was true until recently.
+    ///   Without a sync, `kill -9` would lose these batches.
+    /// - The log has an unsynced transaction marker, and `__transaction_state` has `flush.before.ack=true`.
     var needsSyncBeforeAck: Bool {
         settings.flushBeforeAck || log.hasUncommittedTail
             || log.hasUnsyncedTransactionMarker
@@ -30,12 +32,12 @@ extension Partition {
         if syncState == .idle { replicaManager.groupCommit.add(self) }
     }
 
-    /// Acknowledges the records that were appended while an fsync of the log was running. Call this method when the
-    /// fsync ends. The method does nothing unless the topic has `flush.before.ack=false`.
+    /// Acknowledges the records that were appended during an fsync, if the topic has `flush.before.ack=false`. Call
+    /// this method when the fsync ends.
     ///
-    /// In such a topic, ordinary records need no fsync, so they are acknowledged at once. A transaction marker must be
-    /// durable first. If the new records include a marker, this method starts another fsync, and the acknowledgement
-    /// follows that fsync.
+    /// Such a topic normally acknowledges records without syncing them. Transaction markers are an exception, because
+    /// they must be durable first. If the appended records include a marker, this method starts another fsync, and the
+    /// records are acknowledged when that fsync ends.
     func acknowledgeUnsyncedRecords() {
         if !settings.flushBeforeAck, role != .idle { syncIfNeeded() }
     }

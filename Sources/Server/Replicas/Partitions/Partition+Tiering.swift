@@ -166,10 +166,10 @@ extension Partition {
         guard follower != nil || isWaitingToLead, !areAppendsBlocked, !lifecycle.isTruncating,
             offset > log.logEndOffset
         else { return }
-        // The log is about to be emptied, and will continue at `offset`. If this replica is waiting to become the
-        // leader, it has no proof that remote storage has a copy of the local records. In that case, classify the
-        // records as possibly committed, so that the broker saves them in a separate directory for an operator
-        // (docs/design/tiered-storage.md).
+        // The log is about to be emptied and restarted at `offset`. A newly elected leader gets here if it finds that
+        // its log ends before the remote segments do. It cannot prove that remote storage has a copy of its local
+        // records. It therefore classifies these records as possibly committed, so that the broker saves them in a
+        // separate directory for an operator (docs/design/tiered-storage.md).
         let removal = removalOfWholeLog(
             restartingAt: offset,
             impact: isWaitingToLead ? .possiblyCommitted : impact(ofRestartingAt: offset))

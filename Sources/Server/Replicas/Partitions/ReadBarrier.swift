@@ -69,10 +69,11 @@ extension Partition {
     /// The offset that the high watermark must reach before a consumer's read is served; nil if the read need not wait.
     var readBarrierOffset: Offset? {
         guard let leader else { return nil }
-        // Also wait until the high watermark has reached the start of the current leader epoch. After a crash, the high
-        // watermark restarts at its checkpointed value, which can be below records that were acknowledged in earlier
-        // epochs. It passes these records only when the leader has synced them. Without the wait, the consumer would
-        // not see them.
+        // A read must see all acknowledged records. `uncommittedAckEnd` covers the records of the current leader epoch,
+        // and `epochStart` covers the records of earlier epochs.
+        //
+        // The earlier epochs matter after a crash. The high watermark then restarts at its checkpointed value, and can
+        // stay below acknowledged records until the leader has synced its log.
         let end = max(uncommittedAckEnd, leader.epochStart)
         return end > highWatermark && leader.commitsWithoutFollowers ? end : nil
     }

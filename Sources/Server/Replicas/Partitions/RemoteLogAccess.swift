@@ -72,12 +72,12 @@ package struct RemoteReadRequest: Sendable {
     package var minOneBatch = true
     /// True if the result must list the aborted transactions.
     package var isReadCommitted = false
-    /// True if the Fetch request has already waited for records, and false during the broker's first attempt to serve
-    /// the request.
+    /// False during the broker's first attempt to serve the Fetch request, and true once the request has waited for
+    /// records.
     ///
-    /// Only a request that has waited may evict unread records from the cache to make room for its own download. During
-    /// the first attempt, an eviction may be unnecessary, because the request's other partitions may have records to
-    /// return.
+    /// If the cache of remote records is nearly full, a download may evict records that no consumer has read yet. The
+    /// broker allows such a download only after the request has waited. The wait gives the request a chance to get
+    /// records from its other partitions instead.
     package var hasWaited = true
 
     package init(_ offsets: Range<Offset>, maxBytes: Int) {

@@ -139,12 +139,12 @@ package final class ReplicaLifecycleManager {
         if moveMarkers.contains(where: { $0.key == key && storage.directory($0.target) == nil }) {
             return true
         }
-        // An operator may have restored the topic after its deletion. The topic's old log may then be in an offline
-        // directory, and the replica must wait for that log.
+        // Check whether an operator has restored the topic after its deletion. If so, the replica's log from before the
+        // deletion may be in an offline directory, and the replica must wait until that directory is online.
         //
-        // Do not wait if the replica is in the ISR or ELR, or is the last known leader. In that case, the controller
-        // chose this replica for the restored topic although the old log was unavailable. This means that the operator
-        // has accepted an empty partition.
+        // There is one exception: the replica is in the ISR or ELR, or is the last known leader. The controller has
+        // then chosen this replica although its old log was unavailable, which means that the operator has accepted an
+        // empty partition.
         guard storage.hasOffline, !state.reliesOnData(of: context.nodeID) else { return false }
         return context.image.deletedTopic(key.topicID)?.partitions(on: context.nodeID)
             .contains(key.partition) == true
@@ -326,9 +326,10 @@ package final class ReplicaLifecycleManager {
         }
         // If the topic can be undeleted, retain its log for a later undeletion.
         //
-        // Skip this step after a recovery of the metadata quorum (`isHeld`), if this broker has seen no request to
-        // delete the replica (`isStray`). The recovered metadata may be outdated, and may show the topic as deleted
-        // although it is in use again. The code below keeps such a log as a stray log.
+        // There is one exception. After a recovery of the metadata quorum (`isHeld`), outdated metadata can show a
+        // topic as deleted although the topic is in use again. In that state, retain the log for undeletion only if
+        // this broker has seen a request to delete the replica. Otherwise (`isStray`), the code below keeps the log as
+        // a stray log.
         if !(isStray && isHeld), replicaManager.deletedLogListener?.retain(partition) == true {
             return
         }

@@ -37,8 +37,9 @@ package protocol CorruptionListener: AnyObject {
     func corruptionRepaired(in key: PartitionKey)
     /// Called after the whole log has been replaced.
     func logReplaced(_ key: PartitionKey)
-    /// Called when a leader with a corrupt log can no longer transfer its leadership to another replica, because the
-    /// leadership has ended or the controller has rejected the change.
+    /// Tells the listener to end any attempt to move the partition's leadership away from this replica. A leader makes
+    /// such an attempt when its log is corrupt. This method is called when the replica stops being the leader, or when
+    /// the controller rejects a partition change that the replica has requested.
     func endLeadershipTransfer(of key: PartitionKey)
 }
 

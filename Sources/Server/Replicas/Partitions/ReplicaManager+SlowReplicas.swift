@@ -8,10 +8,10 @@ internal import ServerCore
 /// Measures the replicas' latencies for the `SlowReplicaDetector`, and removes replicas with a slow disk or network
 /// link from the ISRs (docs/design/replication.md).
 extension ReplicaManager {
-    /// Adds the partition to the next check for slow replicas, if the leader has a latency measurement in progress. A
-    /// measurement is the time that a replica takes to acknowledge records.
+    /// Adds the partition to the next check for slow replicas, if its leader is currently measuring how long a replica
+    /// takes to acknowledge records.
     ///
-    /// Call this method after each event that can start a measurement:
+    /// Call this method after each event that can start such a measurement:
     ///
     /// - The leader appends records.
     /// - The leader's own replica acknowledges records.
@@ -24,9 +24,11 @@ extension ReplicaManager {
         measuredPartitions.append(partition)
     }
 
-    /// Passes the latencies of this shard's partitions to the detector, and removes the slow replicas from the ISRs.
-    /// Called once a second on every shard. The call on the first shard also makes the detector evaluate the
-    /// measurements of the past interval.
+    /// Reports the replica latencies of this event loop's partitions to the node's `SlowReplicaDetector`, and removes
+    /// the slow replicas from the ISRs.
+    ///
+    /// Every event loop that owns partitions calls this method once a second. The detector needs to evaluate the
+    /// collected latencies only once per interval, so only the loop with index 0 triggers the evaluation.
     package func checkSlowReplicas() {
         let (monitor, now) = (context.node.slowReplicas, context.loop.now)
         guard let threshold = monitor.threshold else { return }
@@ -79,8 +81,11 @@ extension ReplicaManager {
         return found.sorted { $0.partition.name < $1.partition.name }
     }
 
-    /// Collects the replica latencies of the partitions in `measuredPartitions`, and updates the baseline latency of
-    /// each follower. Returns the partitions in which a replica's latency is at least `latencyMin`, sorted by name.
+    /// Reads how long each replica of the partitions in `measuredPartitions` has taken to acknowledge records. Also
+    /// passes each follower's mean latency to the slow replica detector, which uses it to learn the follower's normal
+    /// latency.
+    ///
+    /// - Returns: The partitions in which a replica has taken `latencyMin` or longer, sorted by name.
     private func takeMeasurements(atLeast latencyMin: Duration, now: Instant)
         -> [(partition: Partition, latencies: [ReplicaLatency])]
     {
@@ -91,8 +96,9 @@ extension ReplicaManager {
         for partition in tracked {
             partition.isMeasured = false
             guard let latencies = partition.leader?.takeLatencies(now: now) else { continue }
-            // Keep the partition in `measuredPartitions` while a latency measurement is unfinished. A hung replica
-            // causes no event that would add the partition to that list again.
+            // Add the partition to `measuredPartitions` again if the leader is still waiting for a replica to
+            // acknowledge records. Normally an append, an acknowledgement or a follower's fetch adds the partition. If
+            // a replica hangs, it is possible that none of these events occurs, so that the hang would go unnoticed.
             trackLatencies(of: partition)
             for reading in latencies where reading.isCurrent && reading.replica != context.nodeID {
                 let total = totals[reading.replica] ?? (.zero, 0)

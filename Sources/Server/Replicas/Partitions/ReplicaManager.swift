@@ -161,8 +161,9 @@ package final class ReplicaManager {
             failDirectory(partition.directory, error, partition.name)
             return
         }
-        // Do not release reserved disk space if the append was rejected because the directory was already known to be
-        // full. Such an append has not tried to write.
+        // `ranOutOfSpace` frees some of the directory's emergency disk space, so that a failed write can be retried.
+        // Skip that call if the error is `directory.noSpace`. This error means that the append was rejected before any
+        // write, because the directory was already marked as full.
         guard error != partition.directory.noSpace,
             partition.directory.ranOutOfSpace(for: partition.reservePurpose, log: context.node.log)
         else { return }

@@ -57,12 +57,12 @@ final class ReplicaRebuilder {
 
     // MARK: Following the leader
 
-    /// Returns true if the replica fetcher may fetch this partition during the rebuild. After a result of false, the
-    /// rebuilder notifies the fetcher when it may resume.
+    /// Returns true if the replica fetcher is allowed to fetch this partition while the follower rebuilds its log. If
+    /// the result is false, the fetcher must wait until the rebuilder tells it to resume.
     func admitFetch() -> Bool {
-        // The follower must rebuild its log from a new copy of the leader's log. `state.admitFetch` can pause the
-        // regular fetches until that rebuild is complete. It must not pause them if the rebuild cannot run, for example
-        // because the disk is full. Try to start the rebuild first, so that `state` learns of such an obstacle.
+        // Try to start the rebuild before calling `state.admitFetch`, so that `state` knows whether the rebuild can
+        // run. If the rebuild cannot run, for example because the disk is full, `state` must not pause the follower's
+        // regular fetches.
         startAttemptIfDue()
         let assigned = partition.assigned
         let wanted = min(max(partition.settings.minInSync, 2), assigned.replicas.count)
@@ -81,12 +81,11 @@ final class ReplicaRebuilder {
         if logEnd < highWatermark { resumeFetching() }
     }
 
-    /// Handles the discovery that this follower may have missed tombstones or transaction markers below `end`. Offset
-    /// gaps in newly fetched batches reveal this.
+    /// Makes the log rebuild copy all records below `end` from the leader. Call this method when offset gaps in fetched
+    /// batches show that this follower may have missed tombstones or transaction markers below `end`.
     ///
-    /// The follower is rebuilding its log, and must now copy all records below `end` from the leader. If the current
-    /// rebuild attempt has already finished copying from the leader, it is too late to copy more, so this method
-    /// abandons the attempt.
+    /// A rebuild attempt cannot extend its offset range after it has finished copying from the leader. If such an
+    /// attempt has not copied up to `end`, this method abandons the attempt.
     func missedRecords(below end: Offset) {
         if state.replacement?.extendLeaderSection(to: end) == false {
             partition.abandonCopyFromLeader()
@@ -125,12 +124,12 @@ final class ReplicaRebuilder {
             partition.lifecycle.mayStartRebuild(isLogDamaged: cause == .damage)
             && manager.rebuildAttempts < Self.concurrentAttemptsMax
             && manager.descriptors.mayOpenFiles()
-        // Only a limited number of rebuilds may run at a time. If this rebuild has waited too long to start, report the
-        // delay.
+        // Only a limited number of rebuilds can run at a time. Report a delay if this rebuild has waited too long to
+        // start.
         //
-        // The exception is a follower that has only missed a compaction: its log lacks tombstones or transaction
-        // markers that the leader has already removed. Such a follower may join the ISR while it waits, so the delay is
-        // not reported.
+        // Do not report the delay if the rebuild is needed only because the leader's compaction removed tombstones or
+        // transaction markers before this follower copied them. Such a follower is allowed to join the ISR while it
+        // waits.
         let delay = mayStart || cause == .missedCompaction ? nil : state.attemptQueued(now: now)
         state.setObstacle(findObstacle(isStarting: true) ?? delay)
         if let obstacle = state.obstacle {
@@ -183,10 +182,10 @@ final class ReplicaRebuilder {
 
     // MARK: Reading the leader section
 
-    /// Performs one step of copying the leader's records into the log of `future`. The step runs asynchronously, and
-    /// schedules the next step when it has finished.
+    /// Starts the next step of copying the leader's records into `future`, the new log that will replace this replica's
+    /// log. The step runs asynchronously, and schedules the following step when it has finished.
     ///
-    /// - Returns: False if all required records have been copied from the leader. The method then schedules nothing.
+    /// - Returns: False if the rebuild needs no more records from the leader. In that case, no step is started.
     func continueLeaderSection(of future: FutureReplica) -> Bool {
         if let obstacle = findObstacle(isStarting: false) {
             fail(obstacle)
@@ -211,9 +210,9 @@ final class ReplicaRebuilder {
             fetch(from: offset, .replacement(copy)) { $0.handleRecords($1, for: future) }
         case .waitForLog: future.scheduleStep(after: Self.pollInterval)
         case .releaseLeader:
-            // The leader has been keeping its tombstones while this follower copied the log. Tell the leader that the
-            // follower has finished, by sending a fetch at the offset where the copying ends. Ignore the result: if the
-            // fetch fails, the leader resumes removing tombstones after a timeout.
+            // Tell the leader that this follower has finished copying the leader's log. The leader has paused the
+            // removal of tombstones during the copy, and can now resume it. The signal is a fetch at `copy.end`, the
+            // end of the copied range. Ignore the result: if the fetch fails, the leader resumes after a timeout.
             fetch(from: copy.end, .replacement(copy)) { _, _ in future.scheduleStep(after: .zero) }
         case .abandon: fail(.failure("the copy has made no progress for several minutes"))
         case .finish: return false
@@ -255,9 +254,11 @@ final class ReplicaRebuilder {
         }
     }
 
-    /// Aborts the rebuild attempt, and truncates the current log to the point of divergence in `response`. The
-    /// rebuilder cannot leave this truncation to the replica fetcher. While the rebuild keeps the follower out of the
-    /// ISR, the follower sends no regular fetch that could reveal the divergence.
+    /// Aborts the rebuild attempt, and truncates the current log to the offset at which it diverges from the leader's
+    /// log, according to `response`.
+    ///
+    /// Normally the replica fetcher finds a divergence and truncates the log. During a rebuild, however, the follower
+    /// can pause its regular fetches in order to stay out of the ISR. The paused fetcher would not find the divergence.
     private func truncate(after response: ReplicaReader.Response) {
         partition.abandonCopyFromLeader()
         guard let divergence = response.divergence else { return }

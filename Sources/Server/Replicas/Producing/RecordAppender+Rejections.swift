@@ -32,9 +32,9 @@ extension RecordAppender {
         for peer in peers {
             peer.runCoalesced { appender in
                 for rejected in batches {
-                    // Store NOT_LEADER_OR_FOLLOWER instead of UNKNOWN_TOPIC_OR_PARTITION. The broker returns the stored
-                    // error for the producer's next batch, but only once the topic exists. UNKNOWN_TOPIC_OR_PARTITION
-                    // would then be wrong.
+                    // The broker remembers this error, and uses it to reject the producer's next batch after the topic
+                    // has been created. At that point, UNKNOWN_TOPIC_OR_PARTITION would be wrong, so record
+                    // NOT_LEADER_OR_FOLLOWER instead.
                     _ = appender.replicaManager.retriableErrors.recordRejection(
                         of: rejected.batch, rejected.key, for: .notLeaderOrFollower, logEnd: .zero,
                         now: appender.context.loop.now)

@@ -25,11 +25,12 @@ package enum FirstRecord: Equatable, Sendable {
     }
 }
 
-/// The lookup of record timestamps by offset, from which a group coordinator computes consumer lag in seconds.
+/// Looks up the timestamps of the records at given offsets. A group coordinator uses the timestamps to compute consumer
+/// lag in seconds.
 ///
-/// Kafka's protocol has no such request, so the lookup is sent in a tagged field of a ListOffsets partition
-/// (docs/design/requests.md). The field holds 64-bit offsets in the request, and one 64-bit timestamp for each of them
-/// in the response.
+/// Kafka's protocol has no such request, so Martlet adds a tagged field to the partition entries of ListOffsets
+/// (docs/design/requests.md). In the request, the field holds a list of 64-bit offsets. In the response, the field
+/// holds one 64-bit timestamp for each requested offset.
 package enum FirstRecordLookup {
     static let tag: UInt32 = 0x4d54
     /// The maximum number of offsets that a broker looks up for one request.

@@ -178,9 +178,9 @@ package enum OffsetLookup {
             lookupResult.error = replicaManager.missingPartitionResult(of: key).error
             return lookupResult
         }
-        // Only the leader may answer a ListOffsets request from another replica. For such a request, pass a nil reader,
-        // which makes `validateEpochAndRole` require the leader role. With the real reader, that method would also let
-        // a follower answer, because followers accept Fetch requests from a leader that is repairing its log.
+        // Only the leader may answer a ListOffsets request from another replica. By default, `validateEpochAndRole`
+        // also lets a follower serve another replica, because a leader fetches from its followers to repair its log.
+        // Passing nil instead of the request's sender makes that method require the leader role.
         let rejection = partition.validateEpochAndRole(
             currentLeaderEpoch: lookup.currentLeaderEpoch,
             to: lookup.reader.isFollower ? nil : lookup.reader)

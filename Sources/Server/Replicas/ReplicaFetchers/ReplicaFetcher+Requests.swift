@@ -43,12 +43,12 @@ extension ReplicaFetcher {
             confirmation: own.map { .init(latency: $0.latency, reference: $0.reference) })
     }
 
-    /// The report that this fetcher adds to its Fetch requests to tell the remote broker (`leader`) that it seems slow.
-    /// Nil if the remote broker does not seem slow.
+    /// A report that tells the broker `leader` how fast healthy replicas are. The fetcher adds the report to its Fetch
+    /// requests. The value is nil unless the local broker has found `leader` to be slow.
     ///
-    /// The local broker measures the latency of the followers of the partitions that it leads. The remote broker can be
-    /// one of these followers. The report contains the latency of the healthy replicas, so that the remote broker can
-    /// compare its own latency with that value.
+    /// For example, the local broker A fetches from broker B. For other partitions, A is the leader and B is a
+    /// follower. If B is a slow follower there, A sends B the latency of A's healthy followers. B can then compare its
+    /// own latency with that value.
     private var referenceLatencyReport: ReferenceLatencyReport? {
         let slow = context.node.slowReplicas.current.first { $0.location.broker == leader }
         return slow.map { ReferenceLatencyReport(latency: $0.reference) }

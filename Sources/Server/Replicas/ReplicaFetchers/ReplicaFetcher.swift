@@ -170,11 +170,12 @@ final class ReplicaFetcher {
         }
     }
 
-    /// Reports a stalled log directory to the leader with one Fetch request. Unlike a normal fetch, this request does
-    /// not wait for the follower's pending syncs. It repeats the fetch offsets that are already durable.
+    /// Tells the leader that a log directory of this follower has stalled. The leader then removes the follower's
+    /// lagging replicas from their ISRs at once.
     ///
-    /// The request has a `MaxBytes` of 1, which is the same signal that a follower uses for a full disk
-    /// (docs/design/replication.md). The leader then removes the follower's lagging replicas from their ISRs at once.
+    /// The report is a Fetch request with a `MaxBytes` of 1. A follower reports a full disk in the same way
+    /// (docs/design/replication.md). The request is sent without waiting for pending syncs, so it keeps the previous
+    /// fetch offsets, up to which the logs are already durable.
     func reportStall() {
         isStallReportDue = true
         scheduleFetch()

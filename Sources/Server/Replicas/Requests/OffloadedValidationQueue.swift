@@ -1,11 +1,13 @@
 internal import Model
 
-/// Per-partition queues for batches that are too large to decompress on the event loop. A 256 KiB batch can expand to
-/// hundreds of megabytes and take a second to validate.
+/// Per-partition queues of appends that the event loop cannot process immediately. An append waits in its partition's
+/// queue in these cases:
 ///
-/// The log directory's background thread validates such batches one at a time, and later batches for the same partition
-/// wait. The same queues hold the appends that exceed the `AppendWorkBudget` of one event loop iteration, and the
-/// appends to a log that is briefly blocked.
+/// - Its batch is too large to decompress on the event loop. A 256 KiB batch can expand to hundreds of megabytes and
+///   take a second to validate. The log directory's background thread validates such batches one at a time.
+/// - The event loop has reached its limit of append work for the current iteration (`AppendWorkBudget`).
+/// - The log temporarily accepts no appends.
+/// - An earlier append to the same partition is still waiting.
 package struct OffloadedValidationQueue {
     /// The largest decompressed size, in bytes, that is validated on the partition's event loop.
     package static let inlineDecompressedBytesMax = 4 << 20

@@ -4,10 +4,12 @@ internal import Replication
 package import ServerCore
 package import Wire
 
-/// A tagged field of the Fetch request that carries the latency of healthy replicas (docs/design/replication.md).
-/// Suppose that broker A, as a leader, has found its follower B to be slow. When A fetches other partitions from B, A
-/// adds this report, so that B can compare its own latency with that of healthy replicas. Apache Kafka ignores the
-/// field.
+/// A tagged field of the Fetch request that tells a slow broker how fast healthy replicas are
+/// (docs/design/replication.md). Apache Kafka ignores the field.
+///
+/// For example, broker A measures the latency of its followers, and finds that broker B is slow. A also fetches from B,
+/// because B leads other partitions. A adds the latency of its healthy followers to these Fetch requests, so that B can
+/// compare its own latency with that value.
 package struct ReferenceLatencyReport {
     /// The tagged field contains the latency in milliseconds as an int32.
     static let tag: UInt32 = 0x4d55

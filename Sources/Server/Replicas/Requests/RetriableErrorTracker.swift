@@ -2,20 +2,19 @@ internal import Model
 internal import Ports
 internal import ServerCore
 
-/// The tracker of the batches from idempotent producers that this broker has recently rejected with a retriable error.
-/// Confined to the partitions' event loop.
+/// Tracks the batches from idempotent producers that this broker has recently rejected with a retriable error. Confined
+/// to the event loop that owns the partitions.
 ///
-/// A producer has up to five batches in flight. The first batch can fail with a retriable error (unknown topic, not yet
-/// leader, not enough replicas), and the cause can disappear before the second batch arrives. The broker must then
-/// reject the second batch with a retriable error too (decision 0490). Otherwise one of two problems occurs:
+/// A producer has up to five batches in flight. Suppose that the broker rejects batch A with a retriable error (unknown
+/// topic, not yet leader, not enough replicas), and that the cause disappears before the next batch, B, arrives. The
+/// broker must reject B with a retriable error too (decision 0490). Otherwise one of two problems occurs:
 ///
-/// - If the log has state for the producer, the second batch has a sequence gap, and Kafka returns
-///   OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka then bumps its epoch and renumbers the unacknowledged batches of all
-///   partitions. This duplicates the records that a previous leader wrote but could not acknowledge. To prevent this,
-///   `recordRejection` replaces the error with a retriable error.
-/// - If the log has no state for the producer, Kafka detects no gap and appends the second batch. librdkafka then
-///   wrongly reports the first batch as delivered. To prevent this, `followsMissingBatch` recognizes such a second
-///   batch.
+/// - If the log has state for the producer, B fails with OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka then bumps its epoch,
+///   and resends the unacknowledged batches of all partitions with new sequence numbers. Records that a previous leader
+///   wrote but did not acknowledge are then written twice. `recordRejection` prevents this by replacing B's error with
+///   A's retriable error.
+/// - If the log has no state for the producer, the broker appends B although A is missing. librdkafka then wrongly
+///   reports A as delivered. `followsMissingBatch` detects this case, so that the broker can reject B.
 ///
 /// The tracker affects only a batch whose sequence numbers directly follow the producer's last rejected batch. It never
 /// affects the retry of a rejected batch.
@@ -71,9 +70,11 @@ struct RetriableErrorTracker {
 
     var isEmpty: Bool { current.isEmpty && previous.isEmpty }
 
-    /// Records that the broker has rejected `batch` with `reason`, and returns the error code to send.
+    /// Records that the broker has rejected `batch` with the error `reason`.
     ///
-    /// - Parameter logEnd: the end offset of the partition's local log, or 0 if the broker has no log.
+    /// - Parameter logEnd: The end offset of the partition's local log, or 0 if the broker has no log.
+    /// - Returns: The error code to send to the producer, which is normally `reason`. If `batch` is out of order
+    ///   because an earlier batch was rejected with a retriable error, the result is that retriable error.
     mutating func recordRejection(
         of batch: Batch, _ key: Key, for reason: ErrorCode, logEnd: Offset, now: Instant
     ) -> ErrorCode {
@@ -92,19 +93,20 @@ struct RetriableErrorTracker {
         return isSequenceGap ? earlier.reason : reason
     }
 
-    /// Returns true if the producer's previous batch was rejected and is certainly missing from the log. The leader
-    /// calls this method when it receives `batch` from a producer for which the log has no state.
+    /// Returns true if the batch that the producer sent before `batch` was rejected and is certainly missing from the
+    /// log. The leader calls this method if the log has no state for the producer.
     ///
-    /// The result is false if the rejection happened before this broker's current leadership began. The producer may
-    /// have retried the batch successfully with another leader, and the producer's state may have expired afterwards.
+    /// Only a rejection during this broker's current leadership counts. After an older rejection, the producer may have
+    /// written the rejected batch through another leader, and the producer's state may have expired since then.
     ///
     /// - Parameter epochStart: The offset at which this broker's current leadership began.
     func followsMissingBatch(_ batch: Batch, _ key: Key, epochStart: Offset, now: Instant) -> Bool {
         rejection(before: batch, key, now: now).map { $0.logEnd >= epochStart } ?? false
     }
 
-    /// Moves the entry for a producer's rejected batch to `key`, which identifies the topic by its ID. The entry was
-    /// stored under the topic's name while the ID was unknown.
+    /// Updates the tracker when the ID of the topic `name` becomes known. If a producer's batch was rejected before
+    /// then, the tracker has stored the rejection under the topic's name. This method stores the rejection under `key`
+    /// instead, which contains the topic ID.
     mutating func resolveTopic(named name: Identifier, to key: Key) {
         var unresolved = key
         unresolved.topic = .nameHash(name.hashValue)

@@ -10,14 +10,18 @@ package import Wire
 /// (docs/design/replication.md). A follower with a healthy disk sends no report, and Apache Kafka ignores the field.
 package struct SlowDiskReport: Equatable {
     static let tag: UInt32 = 0x4d53
-    /// The size in bytes of the fixed part of the tagged field: the directory ID, and two int32 latencies in
-    /// milliseconds. Both latencies are -1 if `confirmation` is nil. The directory's path follows in UTF-8.
+    /// The size in bytes of an encoded report, not counting the directory's path. A report is encoded in this order:
+    ///
+    /// 1. The directory ID (16 bytes).
+    /// 2. The two latencies of the `Confirmation`, each an int32 in milliseconds. Both are -1 if the report has no
+    /// `Confirmation`.
+    /// 3. The directory's path in UTF-8.
     private static let fixedSize = 24
     private static let pathBytesMax = 512
 
-    /// The measurements that confirm that the reporting broker's disk is slow. The broker takes them in other
-    /// partitions, in which it is the leader. `latency` is the latency of the broker's own disk, and `reference` is the
-    /// latency of the healthy replicas of those partitions.
+    /// Measurements that confirm that the reporting broker's disk is slow. They come from the partitions that this
+    /// broker leads. `latency` is the latency of the broker's own disk. `reference` is the latency of the healthy
+    /// replicas of the same partitions.
     struct Confirmation: Equatable {
         let latency: Duration
         let reference: Duration

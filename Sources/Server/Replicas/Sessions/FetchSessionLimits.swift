@@ -12,8 +12,8 @@ enum FetchSessionLimits {
     /// The maximum number of partitions in a consumer's session that are unknown to the broker. They may be new or
     /// deleted.
     static let unknownPartitionsMax = 1_000
-    /// The maximum total number of partitions in the fetch sessions of a broker's consumers. The sessions of consumers
-    /// and followers together may have twice this number.
+    /// The maximum number of partitions in all consumer fetch sessions on one broker. A second limit, which is twice as
+    /// high, applies to the sum of the partitions in consumer sessions and follower sessions.
     static let partitionsMax = 500_000
     /// The number of fetch session slots that this broker provides to followers, for each log directory of each
     /// registered broker.

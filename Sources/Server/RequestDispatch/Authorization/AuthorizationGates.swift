@@ -63,8 +63,8 @@ extension AuthorizationGate {
             AlterPartitionReassignmentsRequest.self, .alter, \.errorCode, \.errorMessage),
         .listPartitionReassignments: .cluster(
             ListPartitionReassignmentsRequest.self, .describe, \.errorCode, \.errorMessage),
-        // A broker uses DescribeQuorum with a tagged field to request a controller's health data. That request needs
-        // only ClusterAction, like all other requests of a broker.
+        // A broker asks a controller for health data by sending DescribeQuorum with a tagged field. Such a request
+        // requires ClusterAction instead of Describe, so that brokers need no permission besides ClusterAction.
         .describeQuorum: .checking(DescribeQuorumRequest.self) { request, _, access in
             let isRelayed = request.unknownTaggedFields.contains { $0.tag == NodeHealthData.tag }
             guard !access.authorize(isRelayed ? .clusterAction : .describe) else { return .allowed }

@@ -126,9 +126,9 @@ package final class RequestMonitor: Sendable {
         var failure = Failure(.api, "\(api)", origin: origin, cause: entry.code.name + detail)
         failure.host = PeerAddress.host(of: request.peer)
         failure.affectsApplications = affectsApplications
-        // Record the listener of a failed Metadata request. The health check reports no outage if that listener still
-        // serves other clients. The failure rate of Metadata requests would be a misleading sign of an outage, because
-        // healthy clients rarely request metadata, and a single failing client can dominate the rate.
+        // For Metadata requests, a high failure rate does not prove an outage. Healthy clients rarely request metadata,
+        // so a single failing client can dominate the rate. Record the listener on which the request arrived. The
+        // health check reports an outage only if this listener has stopped serving other clients too.
         if api == .metadata { failure.listener = request.listener }
         return failure
     }
@@ -143,8 +143,10 @@ package final class RequestMonitor: Sendable {
         }
     }
 
-    /// Records that the quota with this name delays a client's next request by `length`. The monitor immediately logs a
-    /// throttle of at least `blockingThrottleTime`. It logs shorter throttles only if they keep recurring.
+    /// Records that a client has exceeded the quota named `quota`, and is throttled for the duration `length`.
+    ///
+    /// If `length` is at least `blockingThrottleTime`, the monitor logs a warning immediately. Shorter delays are
+    /// logged only if they keep recurring.
     func clientThrottled(_ request: Request, for length: Duration, by quota: String) {
         let (api, event) = (request.header.apiKey, "clientThrottled")
         func cause() -> String {
@@ -186,9 +188,9 @@ package final class RequestMonitor: Sendable {
         fields.append("client", request.header.clientID ?? "")
         fields.append("peer", request.peer)
         if let cause = cause() { fields.append("cause", cause) }
-        // The logger uses the `peer` argument as the key of its rate limit. Build that key from the API and the error
-        // only. If the key included `key.resource`, one fault that affects many partitions would log a warning for each
-        // partition.
+        // The logger limits the rate of warnings separately for each value of the `peer` argument. Pass only the API
+        // and the error as that value, and leave out the affected resource (such as a partition). Otherwise, one fault
+        // that affects many partitions would log a warning for each partition.
         log.write(.warn, event, peer: "\(key.api) \(key.error)", fields)
     }
 

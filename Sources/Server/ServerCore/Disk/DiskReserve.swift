@@ -3,18 +3,18 @@ internal import Model
 public import Ports
 internal import Synchronization
 
-/// The `.martlet_reserve` file of a log directory, which reserves disk space for essential writes
-/// (docs/design/storage.md). These writes let a node with a full disk stay in the cluster and keep its records
-/// readable.
+/// Reserves disk space in a log directory for essential writes (docs/design/storage.md). Essential writes are those
+/// that a node with a full disk needs in order to stay in the cluster and keep its records readable. `Purpose` lists
+/// these writes, and how much of the reserve each kind is allowed to use.
 ///
-/// The reserve consists of `stepCount` equal parts, called *steps*. When an essential write runs out of space, the file
-/// shrinks by one step. From then on, the disk accepts no ordinary appends until the reserve is back at its full size.
-/// Less important kinds of essential writes may use only a part of the reserve (see `Purpose`).
+/// The file `.martlet_reserve` occupies the reserved space. When an essential write fails because the disk is full, the
+/// file shrinks by one *step*, which is `1 / stepCount` of its full size. The log directory then rejects ordinary
+/// appends until the file has grown back to its full size.
 ///
-/// If the file system has a fixed number of inodes, each step also reserves one inode by keeping an empty file.
+/// Some file systems can also run out of inodes. There, the reserve also keeps one empty file for each step.
 ///
-/// A second file reserves space for the batches that the logs still hold in memory (the logs' *tails*). That space is
-/// only for writing these batches and for replaying the journal.
+/// A separate file reserves the space for writing the batches that the logs still buffer in memory, and for replaying
+/// the journal. No other write is allowed to use that space.
 public final class DiskReserve: Sendable {
     /// The kinds of writes that may use the reserved disk space when the disk is full, from the least to the most
     /// important.
@@ -28,8 +28,8 @@ public final class DiskReserve: Sendable {
         /// may use all of the reserved space.
         case metadata
 
-        /// The part of the disk reserve that this kind of write must leave unused for more important writes. The
-        /// reserve is divided into `stepCount` equal steps, and the value is a number of steps.
+        /// The amount of reserved disk space that this kind of write must leave for more important writes. The unit is
+        /// `1 / stepCount` of the whole reserved space.
         fileprivate var keptSteps: Int64 {
             switch self {
             case .coordinatorState: DiskReserve.stepCount / 2
@@ -42,12 +42,12 @@ public final class DiskReserve: Sendable {
     static let name = ".martlet_reserve"
     static let sizeMin: Int64 = 256 << 10
     static let sizeMax: Int64 = 64 << 20
-    /// On a small disk, the size of the reserve is the disk size divided by this value. The reserve is never smaller
-    /// than `sizeMin`.
+    /// The disk size is divided by this value to compute how many bytes to reserve for essential writes. The result is
+    /// clamped to the range from `sizeMin` to `sizeMax`.
     static let diskSizeDivisor: Int64 = 16
     static let stepCount: Int64 = 16
-    /// Limits the record batches that the logs keep in memory and have not written to disk yet. The total size of these
-    /// batches may not exceed the disk size divided by this value.
+    /// The disk size is divided by this value to compute a memory limit. The limit applies to the total size of the
+    /// record batches that the logs have not written to their segment files yet.
     static let diskToTailsRatio: Int64 = 64
 
     /// The full size of the disk reserve in bytes. Releasing reserved space does not change this value.
@@ -65,12 +65,12 @@ public final class DiskReserve: Sendable {
     /// Called before reserved space is released, so that the owner can stop ordinary writes from using that space.
     private let releasing: @Sendable () -> Void
 
-    /// Computes how much disk space to reserve for essential writes on a full disk, but does not allocate that space
-    /// yet. A file in `directory` holds the space. If the previous broker process has left that file behind, this
-    /// instance reuses it.
+    /// Creates a disk reserve, which is a file in `directory` that holds space for important writes when the disk is
+    /// full. The initializer computes the size of the reserve, but does not allocate the space yet. It reuses the file
+    /// of the previous broker process, if that file exists.
     ///
-    /// - Parameter tailBytesMax: The maximum total size of the unwritten batches that the directory's logs keep in
-    ///   memory. The disk space for these batches is reserved separately, in another file.
+    /// - Parameter tailBytesMax: How many bytes of record batches the directory's logs may buffer in memory in total. A
+    ///   second file reserves the disk space for writing these batches.
     public init(
         in directory: String, tailBytesMax: Int = 0, on fileSystem: any FileSystem,
         releasing: @escaping @Sendable () -> Void

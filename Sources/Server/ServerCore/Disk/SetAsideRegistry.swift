@@ -24,9 +24,9 @@ public final class SetAsideRegistry: Sendable {
     /// The descriptions of each replica's corrupt records whose repair has failed.
     private let corrupt = Mutex<[PartitionKey: [String]]>([:])
     private let changes = Atomic<Int>(0)
-    /// For each online log directory, the value that `changeCount` had when the directory's last completed scan began.
-    /// If `changeCount` has increased since then, the directory must be scanned again. A scan lists the directory's
-    /// set-aside records, which were removed from the logs but kept on disk.
+    /// Tells whether an online log directory needs a new scan. A scan lists the records that were removed from the
+    /// directory's logs but kept on disk. Each value is the number of `requestScan` calls that had been made when the
+    /// directory's last completed scan began. If there have been more calls since then, a new scan is needed.
     private let scannedChanges = Mutex<[String: Int]>([:])
     private let held = Mutex<Bool?>(nil)
 
@@ -49,8 +49,8 @@ public final class SetAsideRegistry: Sendable {
     /// Returns true if `entry` has expired and must be deleted. An entry is a saved copy of records that were removed
     /// from a log.
     ///
-    /// The result is always false until the broker has loaded its metadata. It is also false while a quorum recovery
-    /// has suspended the deletion of records on this broker.
+    /// No entry expires before the broker has loaded its metadata. After a recovery of the controller quorum, no entry
+    /// expires until an operator has confirmed that recovery.
     ///
     /// - Parameter isDiskLow: True if the disk is low on space. In that case, entries that are kept only for diagnosis
     ///   (`.noLoss`) expire immediately.
@@ -65,11 +65,12 @@ public final class SetAsideRegistry: Sendable {
     /// Requests a scan of the log directories, after an entry was completed or a log was renamed as a stray log.
     public func requestScan() { changes.add(1, ordering: .acquiringAndReleasing) }
 
-    /// Records how up to date the last scan of a log directory's set-aside store is. That store keeps records that were
-    /// removed from the logs.
+    /// Records a completed scan of `directory`. A scan lists the records that were removed from the directory's logs
+    /// but are still kept on disk.
     ///
-    /// - Parameter changeCount: The number of `requestScan` calls that had been made when the completed scan began.
-    ///   Pass -1 if the directory has not been scanned yet. Pass nil if the directory needs no more scans.
+    /// - Parameter changeCount: The value of the property `changeCount` when the scan began. The directory needs
+    ///   another scan once that property is higher. Pass -1 if the directory has not been scanned yet. Pass nil if the
+    ///   directory needs no more scans.
     public func recordScan(of directory: String, upTo changeCount: Int?) {
         scannedChanges.withLock { $0[directory] = changeCount }
     }
@@ -122,23 +123,24 @@ public final class SetAsideRegistry: Sendable {
             .sorted { $0.entry.id < $1.entry.id }
     }
 
-    /// A text summary for the health checks. It mainly describes the set-aside store, which keeps records that were
-    /// removed from the logs (docs/design/replication.md).
+    /// A text summary of this broker's removed and damaged records, for the health checks. Records that the broker has
+    /// removed from its logs are kept in the *set-aside store* (docs/design/replication.md).
     ///
-    /// The summary groups the store's entries by their kind of data loss (`SetAsideImpact`). Each non-empty group gets
-    /// one line with four tab-separated fields:
+    /// Each line describes one category of records, and has four tab-separated fields:
     ///
-    /// 1. A label that names the kind of data loss.
+    /// 1. The label of the category.
     /// 2. The number of entries.
     /// 3. The total size of the entries in bytes.
-    /// 4. Descriptions of the oldest entries, joined by `", "`. Each starts with the partition name and a space.
+    /// 4. Descriptions of the first few entries, joined by `", "`. Each starts with the partition name and a space.
     ///
-    /// The summary can also have the following lines, which use the same four fields:
+    /// The labels are:
     ///
-    /// - A line with the label `missing` or `corrupt` reports damaged records that have not been repaired.
-    /// - A line with the label `unconfirmed` means that this broker deletes no data until an operator confirms a
-    ///   recovery of the controller quorum. Field 2 counts the log directories whose set-aside store has not been
-    ///   scanned yet.
+    /// - A `SetAsideImpact` value, for entries of the set-aside store. The value says whether the records were
+    ///   committed. The oldest entries come first.
+    /// - `missing` or `corrupt`, for damaged records that have not been repaired.
+    /// - `unconfirmed`, for a special line that describes no records. It means that this broker deletes no data until
+    ///   an operator confirms a recovery of the controller quorum. Its second field is the number of log directories
+    ///   whose set-aside store has not been scanned yet.
     public var summary: String {
         // Count the pending scans before reading the entries. In the opposite order, a scan could finish between the
         // two reads, and the summary would show an incomplete list of entries together with no pending scan.

@@ -24,9 +24,8 @@ public final class DynamicBrokerConfig: Sendable {
         /// The substituted text of each value in `configs` that has a variable.
         var resolved: [String: String] = [:]
         var listeners: ListenerSettings
-        /// The TLS and SASL settings whose values have changed since startup, with their new values. A setting in
-        /// `server.properties` can refer to a separate file that contains a secret. Updating that file changes the
-        /// setting's value.
+        /// The new values of the TLS and SASL settings whose secret files have changed since startup. A secret file is
+        /// a separate file from which a setting in `server.properties` reads its value, such as a password.
         var renewedSecrets: [String: String] = [:]
     }
 

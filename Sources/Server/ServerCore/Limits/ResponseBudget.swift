@@ -3,15 +3,17 @@ public import Wire
 
 /// The node-wide memory budget for responses that clients have not read yet. Safe to use from any thread.
 ///
-/// As the memory usage grows, the node takes these steps (docs/design/requests.md):
-/// 1. At `copyLimit`, fetches stop copying small record sets into memory, and send all records from the segment files.
-/// 2. At `limit`, the node starts no new request on a connection that has unread responses. It also delays large
-/// responses to read-only requests. It never delays small responses or fetch responses, so producers, consumers and
+/// The node reacts to four levels of memory usage (docs/design/requests.md):
+///
+/// 1. `copyLimit`: Fetch responses send all records directly from the segment files. Below this level, they copy small
+/// record sets into memory.
+/// 2. `limit`: A connection with unread responses cannot start another request. A read-only request with a large
+/// response waits until memory is free. Small responses and fetch responses never wait, so producers, consumers and
 /// followers can proceed.
-/// 3. At `evictionLimit`, or while any response is delayed, the node closes the connections whose clients do not read
-/// their responses.
-/// 4. If a large response cannot be delayed and would raise the usage above `hardLimit`, the node closes that
-/// response's connection.
+/// 3. `evictionLimit`: The node closes the connections of clients that do not read their responses. The node also does
+/// this below this level while any request waits for memory.
+/// 4. `hardLimit`: Some requests cannot wait for memory, such as requests that change data. If a large response to such
+/// a request would exceed this level, the node closes the request's connection.
 public final class ResponseBudget: Sendable {
     /// The default size in bytes of the response memory budget.
     static let defaultLimit = 128 << 20

@@ -2,11 +2,12 @@ public import Metadata
 public import Model
 internal import Ports
 
-/// A check that limits a leader's batch sizes and its number of producer IDs, so that followers with less memory can
-/// still replicate its records (docs/design/requests.md). Each shard has one instance.
+/// Limits the batch size and the number of producer IDs that a partition leader accepts, so that followers with less
+/// memory can still replicate the partition (docs/design/requests.md). Each event loop that serves partitions has one
+/// instance.
 ///
-/// The leader must enforce these limits, because a follower cannot reject a batch. The leader cannot measure a
-/// follower's memory, so it uses the smallest memory limit that any broker has registered.
+/// The leader must enforce these limits, because a follower cannot reject a batch. Brokers report their memory limits
+/// when they register with the controller. The check derives its limits from the smallest reported value.
 public struct FollowerMemoryCheck {
     /// How long a count of the shard's producers is reused. Counting visits every partition.
     private static let recountInterval = Duration.seconds(1)

@@ -4,8 +4,10 @@ internal import Ports
 internal import Synchronization
 internal import Telemetry
 
-/// The health state of a node: the conditions that `/ready` and `/live` report besides the broker state, and the data
-/// that the health checks evaluate. Usable from any thread.
+/// The health state of a node. The `/ready` and `/live` endpoints use this state, together with the broker's lifecycle
+/// state, to compute their responses. The node's health checks also read their input from here.
+///
+/// This class can be used from any thread.
 public final class NodeHealth: Sendable {
     /// How long an event loop may be blocked before the node is not ready.
     static let readyLoopDelayMax = Duration.seconds(10)
@@ -40,8 +42,8 @@ public final class NodeHealth: Sendable {
         var hasServedClient = false
         var scrapedAt: Instant?
         var unreachablePeers: [UnreachablePeer.Listener: [UnreachablePeer]] = [:]
-        /// The time at which a blocked event loop was first detected, and whether that blockage has been logged. The
-        /// event loops that serve clients perform this detection.
+        /// The time at which the node first noticed that one of its event loops is blocked, and whether the node has
+        /// logged this problem. The value is nil if the latest check found no blocked event loop.
         var blockage: (since: Instant, isLogged: Bool)?
     }
 
@@ -122,8 +124,11 @@ public final class NodeHealth: Sendable {
         return "the disk of \(path) is stalled: a sync exceeds log.flush.stall.ms"
     }
 
-    /// Returns the description of a blocked event loop once per blockage, so that another loop can log it. Each data
-    /// loop calls this method once a second.
+    /// Returns a message for the server log if one of the node's event loops is blocked, and nil otherwise. While the
+    /// blockage lasts, only one call returns the message, so that the blockage is logged only once.
+    ///
+    /// A blocked event loop cannot report its own blockage. So every event loop that serves clients calls this method
+    /// once a second.
     package func unloggedBlockedLoop(at now: Instant) -> String? {
         let description = blockedLoop(longerThan: Self.readyLoopDelayMax, at: now)
         return state.withLock { state in

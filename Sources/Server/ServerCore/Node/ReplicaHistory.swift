@@ -38,9 +38,9 @@ public final class ReplicaHistory: Sendable {
     public func record(_ records: [MetadataRecord], image: MetadataImage, node: BrokerID) {
         let recovery = image.recoveryOffset
         if recoveryOffset.withLock({ exchange(&$0, with: recovery) }) != recovery {
-            // The metadata quorum has gone through a disaster recovery, so discard the history of replica assignments.
-            // The recovered metadata may have lost some assignments. If the history were kept, a lost assignment would
-            // look as if the replica had been moved to another broker.
+            // The metadata quorum has gone through a disaster recovery, which can lose recent replica assignments.
+            // Discard the history. Otherwise the history could list a replica that the recovered metadata lacks, and
+            // this broker would wrongly conclude that the replica was moved to another broker.
             topics.withLock { $0 = [:] }
             deletedTopics.withLock { $0 = [] }
         }
@@ -92,12 +92,13 @@ public final class ReplicaHistory: Sendable {
     }
 
     /// Returns true if the partition's current leader is known to have every record that was committed in the leader
-    /// epoch `epoch`. All of these conditions must hold:
+    /// epoch `epoch`. The method requires all of these conditions:
     ///
-    /// - This broker's last shutdown was clean.
+    /// - The last shutdown of this broker was clean.
     /// - The partition has had no unclean election since `epoch`.
-    /// - The current leader epoch, `current`, is `epoch + 1`. This shows that the leader has not restarted since its
-    ///   election. A restart could have lost records, but would also have increased the leader epoch.
+    /// - The current leader has not restarted since its election, so it cannot have lost records in a restart. A
+    ///   restart increases the leader epoch, so the method checks that the current leader epoch (`current`) is still
+    ///   `epoch + 1`.
     public func wasHandedOver(
         _ key: PartitionKey, after epoch: LeaderEpoch, in current: LeaderEpoch
     )

@@ -4,8 +4,8 @@ public import Replication
 internal import Synchronization
 internal import Telemetry
 
-/// The node's `SlowReplicaDetector`, which all data loops share. The monitor publishes the detector's results in the
-/// server log and in the metrics. Usable from any thread.
+/// A thread-safe wrapper around the node's `SlowReplicaDetector`. All event loops that own partitions share this
+/// object. It publishes the detected slow replicas in the server log and in the metrics.
 public final class SlowReplicaMonitor: Sendable {
     private struct State {
         var detector: SlowReplicaDetector

@@ -10,12 +10,14 @@ internal import Replicas
 internal import ServerCore
 internal import Synchronization
 
-/// The check that this broker belongs to the cluster that owns the key prefix in the bucket
-/// (docs/design/tiered-storage.md). The *owner object* names that cluster. The first cluster that uploads a segment
-/// creates the owner object.
+/// Checks that this broker's cluster owns the key prefix in the tiered storage bucket (docs/design/tiered-storage.md).
+/// The first cluster that uploads a segment creates an *owner object* in the bucket, which names that cluster as the
+/// owner.
 ///
-/// The broker reads the owner object before every upload and deletion, because another cluster may have taken over the
-/// prefix, or an empty store may have replaced the real store after a file system was unmounted.
+/// The broker reads the owner object before it uploads or deletes a segment. This detects two problems:
+///
+/// - Another cluster has taken over the prefix.
+/// - The file system that holds the bucket was unmounted, so the broker sees an empty directory instead of the bucket.
 final class BucketOwnership: Sendable {
     typealias Completion = (RemoteLogFailure?) -> Void
 
@@ -57,16 +59,16 @@ final class BucketOwnership: Sendable {
         }
     }
 
-    /// Returns the bucket's owner object if this broker is allowed to try to replace that object without an operator's
-    /// confirmation. Otherwise returns nil. The owner object names the cluster that owns the key prefix in the bucket.
+    /// Returns the bucket's owner object if this broker is allowed to try an automatic takeover, and nil otherwise. The
+    /// owner object records which cluster owns the bucket's key prefix. A takeover replaces that object.
     ///
-    /// The broker has to replace an owner object that already names its own cluster in two cases:
+    /// A takeover is needed if the object does not list this broker's address, or if the broker cannot prove that its
+    /// cluster is not a clone of the owner. An automatic takeover needs no confirmation by an operator, but has these
+    /// conditions:
     ///
-    /// - The object does not list this broker's address.
-    /// - The broker cannot prove that its cluster is the original cluster and not a clone.
-    ///
-    /// The replacement is allowed only if the object has this cluster's ID. If the object has a random token that
-    /// identifies the owner, this cluster's metadata must contain that token too.
+    /// - Automatic takeovers are enabled.
+    /// - The object contains this cluster's ID.
+    /// - If the object contains an ownership token, this cluster's metadata contains the same token.
     func claimableOwner(in context: ShardContext) -> BucketOwner? {
         guard context.takesOverAutomatically else { return nil }
         let owner: BucketOwner? = state.withLock {

@@ -48,8 +48,9 @@ struct DownloadRanges: Hashable {
         return range(containing: position, size: size)
     }
 
-    /// Returns every byte range that overlaps `positions` and that could be downloaded as one unit. The result covers
-    /// all download sizes, has a stable order, and has no duplicates.
+    /// Returns all download ranges that overlap the bytes at `positions`. A segment can be downloaded in ranges of
+    /// several fixed sizes (`sizes`), and the result includes the ranges of every size. The result has no duplicates,
+    /// and its order is deterministic.
     func ranges(overlapping positions: Range<Int>) -> [Range<Int>] {
         var seen: Set<Range<Int>> = []
         return sizes.flatMap { size in

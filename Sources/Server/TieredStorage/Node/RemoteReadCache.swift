@@ -156,16 +156,17 @@ final class RemoteReadCache: Sendable {
     /// exceeds the memory limit. A single reader can therefore always make progress.
     private static let entriesMin = 8
 
-    /// The divisor that limits read-ahead. The broker reads ahead by at most the number of bytes that the consumer has
-    /// already received, divided by this value.
+    /// Limits how far the broker reads ahead of a consumer. The broker may prefetch one byte for every
+    /// `deliveredBytesPerUnreadByte` bytes that the consumer has already received.
     static let deliveredBytesPerUnreadByte = 5
 
     let bytesMax: Int
     /// The preferred size in bytes of a block. A block is the largest download that a cache miss can start.
     let blockBytes: Int
-    /// The pool of the buffers that hold downloaded records. The pool's two limits are sized for a cache of the default
-    /// size. `buffersMax` allows enough buffers to fill that cache. `freeBuffersMax` lets the pool keep all buffers
-    /// that one eviction from the cache releases.
+    /// The pool of the buffers that hold downloaded records. Both limits of the pool assume that the cache has its
+    /// default size. `buffersMax` is large enough to fill the whole cache. `freeBuffersMax` is the number of unused
+    /// buffers that the pool keeps for reuse. That number is large enough for all buffers that are freed in one round
+    /// of cache eviction.
     let piecePool = BufferPool(buffersMax: 640, freeBuffersMax: 64)
     private let queuedLoadsMax: Int
     private let gauge: Gauge

@@ -1,18 +1,18 @@
 internal import Model
 
-/// Counts the bytes that consumers have read from a topic's recently finished partitions. A consumer has *finished* a
-/// partition when it has reached the end of the records in tiered storage.
+/// Counts the bytes that consumers have read from those partitions of a topic in which they have recently reached the
+/// end of the records in tiered storage.
 ///
-/// The more bytes a consumer has read from its unfinished partitions, the more its next fetch may download from tiered
-/// storage. The bytes of a finished partition also raise this download limit for a short time. Otherwise the limit
-/// would drop after each finished partition, and a fast consumer of many small partitions would stay at the initial
-/// limit.
+/// The broker limits how much a fetch can download from tiered storage. The limit grows with the bytes that the
+/// consumer has read from each partition. When the consumer reaches the end of a partition's remote records, this
+/// counter keeps that partition's bytes in the calculation for a short time. Without the counter, the limit would drop
+/// at the end of each partition, and a fast consumer of many small partitions would stay at the initial limit.
 struct FinishedReads {
-    /// The time after the last call of `add` at which the counted bytes expire.
+    /// The time after which the byte count drops to zero. Each call of `add` restarts this time.
     ///
-    /// Until they expire, the bytes let consumers download more from tiered storage. The broker does not know which
-    /// consumer has read the bytes, so all consumers of the topic get the higher download limit. A short lifetime
-    /// limits this side effect.
+    /// The byte count raises the limit for downloads from tiered storage. The higher limit applies to all consumers of
+    /// the topic, because the broker does not know which consumer read the bytes. The lifetime is short so that the
+    /// other consumers get the higher limit only briefly.
     private static let lifetime = Duration.seconds(2)
 
     private var bytes = 0
@@ -29,9 +29,9 @@ struct FinishedReads {
 /// (docs/design/tiered-storage.md). A fetch reads remote records only from the cache. Each cache miss adds a download
 /// to this object. When the fetch has tried all its partitions, this object starts the downloads.
 ///
-/// A *budget* limits how many bytes the downloads may be ahead of the consumer, summed over all partitions of the
-/// fetch. The budget starts small, and grows in proportion to the bytes that the consumer has received. One download is
-/// allowed to exceed the budget, so that the fetch always makes progress.
+/// A *budget* limits the number of bytes that the broker downloads before the consumer has read them. All partitions of
+/// the fetch share the budget. The budget starts small, and grows in proportion to the bytes that the consumer has
+/// received. One download is allowed to exceed the budget, so that the fetch always makes progress.
 final class FetchDownloads {
     /// A cache miss: a remote read for which the cache lacks all or part of the first record batch.
     struct Miss {
@@ -52,12 +52,13 @@ final class FetchDownloads {
     /// True if at least one remote read of this fetch has returned records, or will be retried after a download or a
     /// delay.
     var isProgressing = false
-    /// The number of bytes that consumers have recently read from finished partitions. A partition is finished once a
-    /// consumer has read its last remote record. The broker keeps one count per topic, and this value is the highest
-    /// count among the topics of this fetch.
+    /// The number of bytes that consumers have recently read from partitions whose remote records they have now read to
+    /// the end. The broker counts these bytes per topic. This value is the highest count among the topics of this
+    /// fetch.
     ///
-    /// A higher value raises the download limit of the fetch. Without this value, a fast consumer of many small
-    /// partitions would finish each partition before the limit could grow much beyond `initialBudget`.
+    /// The amount that a fetch is allowed to download starts at `initialBudget`, and grows with the bytes that the
+    /// consumer has read. A small partition ends before that amount can grow much. Adding this value lets the amount
+    /// keep growing for a consumer of many small partitions.
     var finishedBytes = 0
     private let initialBudget: Int
     private var deliveredBytes = 0
@@ -81,10 +82,10 @@ final class FetchDownloads {
         var credit = budget - unreadBytes
         var postponed: [Miss] = []
         for miss in misses.filter({ !$0.isStarted }) + misses.filter(\.isStarted) {
-            // `budget` limits the bytes that this fetch has downloaded but not read yet, and `credit` is the unused
-            // part of the budget. A partly downloaded record batch may use any remaining credit. Starting another batch
-            // requires half of the budget to be unused. Without this rule, partly downloaded batches could fill the
-            // whole budget, and the fetch would have to finish them one at a time.
+            // Start to download a new record batch only if at least half of the fetch's download budget is unused
+            // (`credit`). To continue a partly downloaded batch, any unused budget is enough. Without the stricter rule
+            // for new batches, incomplete batches could fill the whole budget. The fetch could then complete only one
+            // batch at a time.
             guard credit >= (miss.isStarted ? 1 : budget / 2) else {
                 postponed.append(miss)
                 continue

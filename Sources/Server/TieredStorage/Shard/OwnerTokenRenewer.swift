@@ -27,24 +27,25 @@ final class OwnerTokenRenewer {
         /// The offset that the broker had reached in the metadata log just before it added this ownership token to the
         /// cluster metadata.
         let offset: Offset
-        /// The contents of the bucket's owner object at the time when this renewal began. That object names the cluster
-        /// that owns the remote segments. The broker uses this value to detect that another broker has renewed the
-        /// token in the meantime.
+        /// The bucket's ownership record, as this broker read it before it issued `token`. The record names the cluster
+        /// that owns the remote segments. The broker later compares this value with the current record, to detect
+        /// whether another broker has written a new ownership token in the meantime.
         let owner: BucketOwner
     }
 
-    /// The delay that staggers the brokers' renewals of the bucket's ownership token, so that usually only one broker
-    /// renews the token. The unit is one run of this periodic task. The active broker with the lowest ID has no delay,
-    /// the next broker waits for `runsPerRank` runs, the third broker waits twice as long, and so on.
+    /// Staggers the renewal of the bucket's ownership token, so that usually only one broker renews the token.
+    ///
+    /// When a renewal is due, the active broker with the lowest ID starts immediately. The second broker first waits
+    /// for this many runs of the periodic task, the third broker for twice as many runs, and so on.
     private static let runsPerRank = 3
 
     private let service: RemoteLogService
     private let context: ShardContext
-    /// The metadata offset at which this broker started or a topic's configs last changed, whichever is later.
+    /// The metadata offset of the latest event that requires a new ownership token. The token is a random value with
+    /// which this cluster proves that it owns its key prefix in the bucket.
     ///
-    /// After each of these events, the cluster must renew its ownership token. The token is a random value with which
-    /// the cluster proves that it owns its key prefix in the bucket. A renewal is due if the current token was issued
-    /// before this offset.
+    /// Two events require a new token: the start of this broker, and a change of a topic's configs. If the current
+    /// token was issued at a lower metadata offset than this value, the token is due for renewal.
     private var changeOffset: Offset?
     /// The new token that the next run of this task writes to the bucket, or nil if no renewal is in progress. The
     /// token proves that this cluster owns its key prefix in the bucket.
@@ -83,9 +84,9 @@ final class OwnerTokenRenewer {
         // do not create that object yet. The first upload creates it.
         ownership.confirm(mayClaim: !service.metadata.partitions.isEmpty, in: context) {
             [self] failure in
-            // `confirm` has just tried to read from the bucket which cluster owns the key prefix. If that read failed,
-            // `ownership` may hold an outdated owner, so claim the prefix only after a successful read. The failure
-            // `.foreignBucket` means that the read succeeded and found that another cluster is the owner.
+            // Claim the key prefix only if `confirm` succeeded in reading the prefix's owner from the bucket. After a
+            // failed read, `ownership` may hold an outdated owner. The failure `.foreignBucket` counts as a successful
+            // read: it means that the owner is another cluster.
             if renewsToken, failure == nil || failure?.cause == .foreignBucket,
                 let owner = ownership.claimableOwner(in: context)
             {
@@ -111,9 +112,9 @@ final class OwnerTokenRenewer {
     }
 
     private func advanceClaim(to owner: BucketOwner) {
-        // This broker is trying to make its cluster the owner of the key prefix in the bucket. That takeover needs an
-        // up-to-date list of the registered brokers. Stop if the controller is no longer renewing this broker's lease:
-        // the controller may be unreachable, so the list may be outdated.
+        // This broker is trying to make its cluster the owner of the bucket's key prefix. A takeover writes the list of
+        // the cluster's brokers to the bucket, so this broker's metadata must be current. Continue only while this
+        // broker is in contact with the controller.
         guard context.node.lease.isRenewing(at: context.loop.clock) else { return finish(nil) }
         let ownership = service.ownership
         var next = owner
@@ -142,9 +143,9 @@ final class OwnerTokenRenewer {
         service.ownership.replace(with: next, in: context, finish)
     }
 
-    /// True if this cluster can store the random tokens that prove its ownership of the bucket. The cluster stores a
-    /// token by appending it to a Martlet-specific cluster config. Apache Kafka cannot append to a config that it does
-    /// not know, so all brokers must run Martlet.
+    /// True if this cluster can store the random tokens that prove its ownership of the bucket. The tokens are stored
+    /// in a list-valued cluster config that only Martlet knows. An Apache Kafka node cannot perform an APPEND operation
+    /// on an unknown config, so all brokers must run Martlet.
     private var canStoreTokens: Bool { context.image.allBrokers.allSatisfy { $0.isMartlet } }
 
     private func isDue(_ owner: BucketOwner) -> Bool {

@@ -226,9 +226,9 @@ package final class RemoteLogManager: RemoteLogAccess {
     }
 
     package func status(of partition: Partition) -> RemoteLogStatus? {
-        // A topic can still have remote records after tiered storage was disabled for it. This happens if this cluster
-        // is not the registered owner of the object store bucket, because only the owner deletes remote records. Return
-        // a status for such a topic too.
+        // Also return a status if tiered storage is disabled for the topic, but this cluster is not allowed to delete
+        // the topic's remaining remote records. Only the cluster that is registered as the owner of the bucket is
+        // allowed to delete remote records.
         let isHeld = partition.log.remoteStartOffset != nil && service.ownership.denial != nil
         guard partition.settings.tiering != nil || isHeld,
             partition.role == .leader || partition.isWaitingToLead

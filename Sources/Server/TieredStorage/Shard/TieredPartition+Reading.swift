@@ -29,8 +29,9 @@ struct ScannedAborts {
 
     init(at offset: Offset) { offsets = offset..<offset }
 
-    /// Extends the cached offset range by `next`. Does nothing if `next` does not directly follow the cached range, or
-    /// if the cache and `added` together have more than `transactionsMax` transactions.
+    /// Appends the offset range `next` to the cached range. Does nothing if `next` does not start at the end of the
+    /// cached range. Also does nothing if the number of cached transactions plus `added.count` exceeds
+    /// `transactionsMax`.
     ///
     /// - Parameter added: The aborted transactions to cache. Only the transactions whose abort markers lie in `next`
     ///   are stored.
@@ -225,8 +226,8 @@ extension TieredPartition {
             do throws(ReadInterruption) {
                 try segment.download(positions, preferredBytes: preferredBytes)
             } catch {
-                // If the download has failed, make the reader repeat its read immediately. The cache of remote segment
-                // data remembers the failure, so the repeated read returns that failure.
+                // `wait` returns false if the download has failed. In that case, wake the waiting fetch immediately, so
+                // that it reads again and gets the error from the cache.
                 if !wait(after: error) { _ = wait(after: .throttled(until: context.loop.now)) }
             }
             cursors[offset]?.unreadBytes += segment.requestedBytes
@@ -262,12 +263,11 @@ extension TieredPartition {
         return records
     }
 
-    /// Returns the remembered position in a remote segment from which a fetch at `offset` can continue. Returns nil if
-    /// the fetch does not continue an earlier read, for example because the consumer is new or has changed its
-    /// position.
+    /// Returns the position in a remote segment at which a fetch at `offset` continues an earlier read. Returns nil if
+    /// the fetch continues no earlier read, for example because the consumer is new or has called `seek`.
     ///
-    /// `offset` may also lie inside the range that the latest read has returned (`latestRead`). That happens if the
-    /// broker has omitted some of these batches to keep the fetch response within its size limit.
+    /// A fetch usually continues at the end of an earlier read. It can also continue in the middle of the latest read
+    /// (`latestRead`), if the previous fetch response had no room for all batches of that read.
     private func knownCursor(for offset: Offset) -> SegmentCursor? {
         if let known = cursors[offset] { return known }
         guard let latestRead, latestRead.offsets.contains(offset),
@@ -333,8 +333,11 @@ extension TieredPartition {
         return batches
     }
 
-    /// Starts at most `credit` bytes of read-ahead downloads for the reader whose next fetch offset is `offset`.
-    /// Returns the total size of the started downloads.
+    /// Starts to download remote segment data that a consumer is expected to fetch soon. Returns the total size of the
+    /// started downloads in bytes.
+    ///
+    /// - Parameter offset: The consumer's next fetch offset.
+    /// - Parameter credit: The maximum number of bytes to download.
     private func readAhead(
         in first: RemoteLog.Part, from offset: Offset, _ remote: RemoteLog, credit: Int
     ) -> Int {

@@ -39,13 +39,13 @@ extension TieredPartition {
         return RemoteLogFailure(.metadata, message)
     }
 
-    /// True if the log start offset is below the first local segment, although neither the topic's configs nor the
-    /// remote log metadata show that the partition was ever tiered.
+    /// True if the log expects its oldest records to be in tiered storage, but the topic has tiering disabled and the
+    /// partition has no remote log metadata.
     ///
-    /// This state can arise in a log that has no manifest file, such as a log that Apache Kafka has written. Log
-    /// recovery cannot determine whether such a log is tiered. It therefore assumes that the offsets between the
-    /// checkpointed log start offset and the first local segment are in tiered storage. That assumption is wrong if the
-    /// log is not tiered and its checkpoint is outdated or missing (docs/design/tiered-storage.md).
+    /// This can happen when the broker loads a log that has no Martlet manifest file, such as a log from Apache Kafka.
+    /// If the checkpointed log start offset is below the first local segment, log recovery assumes that the records in
+    /// between are in tiered storage. But the checkpoint may simply be outdated or missing
+    /// (docs/design/tiered-storage.md).
     var wasNeverTiered: Bool {
         partition.log.remoteStartOffset != nil && partition.settings.tiering == nil && isLoaded
             && service.metadata[name.key] == nil && service.metadata.loss == nil
@@ -130,8 +130,9 @@ extension TieredPartition {
         discovery.isExcluded = {
             boundary?.excludes($0, of: number, localStart: localStart) == true
         }
-        // A topic that was restored from a backup can use remote segments of the cluster from which the backup was
-        // taken. Keep these segments even if that cluster has marked them as deleted since the backup.
+        // A topic that was restored from a backup can read its older records from remote segments that the original
+        // cluster uploaded. Keep these segments, even if the original cluster marked them as deleted after the backup
+        // was taken.
         if let boundary, let localStart, log.earliestOffset < localStart {
             let attached = log.earliestOffset..<localStart
             discovery.isNeeded = { boundary.isOfSource($0) && attached.overlaps($0.offsets) }

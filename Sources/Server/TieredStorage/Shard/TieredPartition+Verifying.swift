@@ -78,9 +78,10 @@ extension TieredPartition {
         let list = remoteLog().list
         if condition == .intact, unreadableSegment?.id == segment.id {
             unreadableSegment = nil
-            // An earlier read of this segment failed, but the segment is now intact. If the segment was recorded as
-            // damaged, that damage explains the failure, so clear `readFailure`. Otherwise keep `readFailure`, because
-            // its cause is unknown and may still exist.
+            // An earlier read of this segment failed, but the verification has now found the segment intact. If the
+            // metadata still lists the segment as damaged, the segment has been repaired since that read, so clear
+            // `readFailure`. Otherwise the cause of the failed read is unknown and may still exist, so keep
+            // `readFailure`.
             if list.isDamaged(segment) { readFailure = nil }
         }
         // Retention may have deleted the segment during the verification.
@@ -163,8 +164,8 @@ extension RemoteLog {
 }
 
 extension RemoteLogFailure {
-    /// The kind of segment damage that this failure indicates, which is a corrupt or a missing object, or nil if it
-    /// indicates no damage.
+    /// The segment damage that this failure indicates: either a corrupt object or a missing object. Nil if the failure
+    /// has any other cause.
     var damage: SegmentCondition? {
         cause == .corrupt ? .corruptObject : cause == .store(.noSuchKey) ? .missingObject : nil
     }

@@ -19,11 +19,14 @@ enum ReadInterruption: Error {
     case failed(RemoteLogFailure, RemoteSegmentMetadata? = nil)
 }
 
-/// A view of a remote segment through the `RemoteReadCache`. No method blocks. If the segment's manifest or an index is
-/// not cached, a method starts that download and throws. Only `download` and `readAhead` download records.
+/// A non-blocking reader of a remote segment, which gets its data from the `RemoteReadCache`
+/// (docs/design/tiered-storage.md).
 ///
-/// After a cache miss, a reader downloads at most one block (`RemoteReadCache.blockBytes`). Read-ahead can download
-/// several blocks with one request. Each download becomes one cache entry (docs/design/tiered-storage.md).
+/// If a method needs the segment's manifest or an index that is not cached, the method starts to download the missing
+/// data and throws. Records are downloaded only by the methods `download` and `readAhead`.
+///
+/// After a cache miss, a request for records covers at most one block (`RemoteReadCache.blockBytes`). A read-ahead
+/// request can cover several blocks. Each download becomes one cache entry.
 struct CachedSegment {
     /// A cache entry, and the positions that this reader takes from that entry.
     private struct Source {
@@ -49,12 +52,12 @@ struct CachedSegment {
     private let loop: any EventLoop
     /// The reader to wake after a download, or nil if the segment is only read ahead.
     var waiter: ReadWaiter?
-    /// True if the current Fetch request has already waited for records without getting any
+    /// True if the Fetch request that reads this segment has already waited for records and received none
     /// (`RemoteReadRequest.hasWaited`).
     ///
-    /// If the cache is nearly full, a download may have to evict records that no consumer has read yet. A request is
-    /// allowed to start such a download only after it has waited. The wait gives the request a chance to get records
-    /// from its other partitions instead.
+    /// When the cache is nearly full, a new download can evict records that no consumer has read yet. To avoid that, a
+    /// request first waits for records from its other partitions. It is allowed to evict unread records only after that
+    /// wait.
     var hasWaited = true
     /// The number of bytes of the segment's records that this instance has started to download.
     private(set) var requestedBytes = 0
@@ -220,10 +223,11 @@ struct CachedSegment {
 
     /// Throws if the cache has too little free memory for a read.
     ///
-    /// Before it throws, the method frees memory for other partitions. If the read starts in the middle of a cache
-    /// entry, the method discards the part of that entry that precedes the read.
+    /// If the read starts in the middle of a cache entry, this reader no longer needs the earlier part of that entry.
+    /// The method discards that part before it throws, so that other partitions can use the memory.
     ///
-    /// - Parameter needed: The compressed or encrypted chunks that the read requires.
+    /// - Parameter needed: The cache key and the size of each compressed or encrypted chunk of the segment that the
+    ///   read requires.
     /// - Parameter positions: The byte range of the segment to read.
     private func requireAdmission(
         of needed: [(key: RemoteReadCache.Key, size: Int)], toRead positions: Range<Int>
@@ -332,8 +336,9 @@ struct CachedSegment {
         return true
     }
 
-    /// Returns every byte range that overlaps `positions` and that the cache could hold as an entry. The result
-    /// includes ranges that are not currently cached.
+    /// Returns the byte ranges to look up in the cache for the segment bytes at `positions`. Each cache entry holds one
+    /// downloaded range of the segment, and downloads have various sizes. The result lists the possible download ranges
+    /// that overlap `positions`, whether or not they are cached now.
     private func entryRanges(overlapping positions: Range<Int>) throws(ReadInterruption)
         -> [Range<Int>]
     {

@@ -26,11 +26,11 @@ struct SegmentDeletion {
     private let service: RemoteLogService
     private let context: ShardContext
 
-    /// Returns the segments whose deletion can proceed now. Returns no segments if this broker is not allowed to delete
-    /// from the bucket.
+    /// Returns the remote segments in `due` that are ready for the next step of their deletion. Returns no segments if
+    /// this broker is not allowed to delete from the bucket.
     ///
-    /// A deletion first marks a segment as deleted, then waits for a grace period, and finally removes the segment.
-    /// This method returns all segments in `due` except the segments that are in their grace period.
+    /// A deletion has two steps: marking the segment as deleted, and removing it from the bucket after a grace period.
+    /// A segment is ready unless it is waiting for that grace period to end.
     static func readySegments(
         among due: [RemoteSegmentMetadata], in list: RemoteSegmentList, service: RemoteLogService,
         context: ShardContext
@@ -42,10 +42,11 @@ struct SegmentDeletion {
         return due.filter { !list.isInGracePeriod($0, of: delay, at: now) }
     }
 
-    /// Prepares one step of the deletion of at most `segmentsMax` of the segments in `due`. The first step marks
-    /// segments as deleted. After a grace period, the second step removes their objects from the bucket.
+    /// Selects up to `segmentsMax` segments from `due`, and prepares the next step of their deletion.
     ///
-    /// `due` must not contain a segment that is still in its grace period.
+    /// A deletion has two steps. The first step marks the segments as deleted. The second step runs after a grace
+    /// period, and removes the segments' objects from the bucket. `due` must not contain a segment that is still in its
+    /// grace period.
     init(
         _ due: [RemoteSegmentMetadata], of name: RemotePartitionName, service: RemoteLogService,
         context: ShardContext

@@ -67,13 +67,12 @@ final class SegmentDiscovery {
     private var list: RemoteSegmentList? { service.metadata[name.key] }
 
     func start() {
-        // Decide whether the new leader is allowed to skip the search of the bucket if the object store is unavailable.
-        // Skipping is normally allowed, so that producers are not blocked.
+        // A new leader searches the bucket for segments that are missing from the remote log metadata. If the object
+        // store is unavailable, the leader normally skips the search, so that producers are not blocked.
         //
-        // Skipping is unsafe if this replica may have lost records, for example if a known remote segment ends after
-        // the local log. The bucket may then hold even later segments, which an interrupted search has not added to the
-        // remote log metadata. Without a new search, the leader would assign the offsets of these segments to new
-        // records.
+        // The leader must not skip the search if its log may have lost records, for example if a known remote segment
+        // ends after the local log. In that case, the bucket may also hold unknown segments with even higher offsets. A
+        // leader that skipped the search would reuse these offsets for new records.
         let isBehindIndex =
             list?.segments.contains { $0.state == .copyFinished && $0.endOffset >= logEnd } == true
         let hasHistory = (logEnd > .zero || list != nil) && !isBehindIndex
@@ -128,9 +127,8 @@ final class SegmentDiscovery {
         context.isBucketReadOnly || service.ownership.denial?.reason == .otherCluster
     }
 
-    /// Lists the partition's segments in the bucket, and adds the segments that are missing from the remote log
-    /// metadata. This method always lists the bucket. It does not check first whether the bucket has records beyond the
-    /// end of the local log.
+    /// Lists the partition's segments in the bucket. Each listed segment that is missing from the remote log metadata
+    /// is then added to that metadata.
     func listSegments() {
         let keys = service.storage.keys
         let resume = context.callback {
@@ -157,9 +155,9 @@ final class SegmentDiscovery {
     private func indexUnknownSegments(of inventory: BucketInventory) {
         // Check first which cluster owns the bucket, because an unknown segment may belong to another cluster.
         service.ownership.confirm(mayClaim: false, in: context) { [self] failure in
-            // `failure` is the result of checking which cluster owns the bucket. If the object store is unavailable or
-            // is throttling requests, stop here. In all other cases, go on to process the segments, even if the bucket
-            // has no owner or belongs to another cluster.
+            // Stop if the ownership check has failed because the object store is unavailable or is throttling requests.
+            // Continue after any other failure, for example if another cluster owns the bucket. `addCandidate` ensures
+            // that another cluster's segments never replace local records.
             guard failure?.cause != .store(.unavailable), failure?.cause != .store(.tooManyRequests)
             else { return finish(failure) }
             let list = list
@@ -172,9 +170,11 @@ final class SegmentDiscovery {
         }
     }
 
-    /// Adds the segments to the remote log metadata in ascending offset order. If this work is interrupted, the
-    /// metadata therefore still lacks the segment with the highest offsets, and the next search detects that the work
-    /// is incomplete.
+    /// Adds the segments to the remote log metadata in ascending offset order.
+    ///
+    /// The order matters if this work is interrupted. The segment with the highest offsets is added last, so the
+    /// metadata then ends at a lower offset than the bucket. The next `SegmentDiscovery` notices this difference, and
+    /// adds the remaining segments.
     private func index(_ segments: ArraySlice<ListedSegment>) {
         typealias Outcome = Result<DescribedSegment, RemoteStorageError>
         let batch = Array(segments.prefix(Self.batchSize))

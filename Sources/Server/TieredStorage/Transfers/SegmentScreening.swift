@@ -23,8 +23,9 @@ final class SegmentScreening {
     private let logEnd: Offset
     /// The IDs of the segments whose records differ from this cluster's records, in the order in which they were found.
     private var foreign: [UUID] = []
-    /// The IDs of the segments that must not be added to the remote log metadata. The set includes the segments whose
-    /// records differ from this cluster's records (`foreign`).
+    /// The IDs of the segments that must not be added to the remote log metadata. These are the segments of other
+    /// clusters, and the segments that conflict with each other when it is unknown which of them belongs to this
+    /// cluster.
     private var rejected: Set<UUID> = []
     /// True if one of the remote segments that were passed to `screen` contains the last batch of the local log. Such a
     /// match shows that the remote segments and the local log have the same history.
@@ -51,9 +52,11 @@ final class SegmentScreening {
     func screen(
         _ segments: [RemoteSegmentMetadata], deleted: Set<UUID>, then: @escaping Completion
     ) {
-        // First compare the remote segments with the local log. Different records reveal a segment of another cluster.
-        // Only the segments that overlap the local log can be compared. It is safe to skip the older segments here,
-        // because the replica never replaces or discards local records on account of an older segment.
+        // First compare the remote segments with the local log. If a segment has different records at the same offsets,
+        // another cluster has written that segment.
+        //
+        // A remote segment that ends before the start of the local log cannot be compared, so skip it. Skipping is
+        // safe, because such a segment never causes the replica to replace or discard local records.
         let first = min(partition.log.logStartOffset, logEnd - 1)
         let reaching = segments.filter { $0.endOffset >= first && $0.startOffset < logEnd }
         compareWithLog(reaching[...]) { [self] failure in
@@ -75,10 +78,10 @@ final class SegmentScreening {
     func admits(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !rejected.contains(segment.id) else { return false }
         guard segment.endOffset >= logEnd, logEnd > .zero, !isLogEndConfirmed else { return true }
-        // `segment` extends beyond the local log. The usual proof that such a segment belongs to this log is that the
-        // bucket contains the local log's last batch. Here the bucket lacks that batch, for example because retention
-        // has deleted it. Reject `segment` if there is evidence that another cluster writes to the bucket. Otherwise,
-        // accept it without the proof.
+        // `segment` extends beyond the end of the local log, so it could belong to another cluster. Normally, finding
+        // the local log's last batch in the bucket rules that out. Here, the batch was not found, for example because
+        // retention has deleted it. Accept `segment` anyway, unless there are signs that another cluster writes to the
+        // bucket.
         let remote = remoteLog()
         let mayBeCopy = service.ownership.denial?.reason == .otherAddresses
         guard remote.list.hasForeignSegments || mayBeCopy && remote.part(at: logEnd - 1) == nil
@@ -89,12 +92,12 @@ final class SegmentScreening {
         return false
     }
 
-    /// Checks that the remote segments have the same history as the local log. Called before a replica discards its
-    /// local log because the remote segments have higher offsets.
+    /// Checks whether the remote segments have diverged from the local log. A replica calls this method when tiered
+    /// storage is ahead of its local log, before the replica discards the local log.
     ///
-    /// This method compares the last local batch with the remote batch at the same offset. If the two batches have the
-    /// same leader epoch but different contents, the logs have diverged. The method then marks that remote segment and
-    /// all later remote segments with the condition `otherRecords`.
+    /// The method compares the last local batch with the remote batch at the same offset. If the two batches have the
+    /// same leader epoch but different contents, the logs have diverged. In that case, the method marks the remote
+    /// batch's segment and all later remote segments as damaged (`SegmentCondition.otherRecords`).
     func screenRestart(then: @escaping Completion) {
         let (log, offset) = (partition.log, logEnd - 1)
         let later = remoteLog().list.segments(reaching: offset).filter {
@@ -135,8 +138,8 @@ final class SegmentScreening {
         }
     }
 
-    /// Compares the remote batch in `segment` with the local batch at `offset`, and logs a difference. `then` receives
-    /// nil if the batches cannot be compared.
+    /// Checks that the remote segment `segment` has the same batch at `offset` as this partition's log. Logs an error
+    /// if the two batches differ. `then` receives whether the batches are equal, or nil if they cannot be compared.
     private func compareWithLog(
         _ segment: RemoteSegmentMetadata, at offset: Offset, orFail fail: @escaping Completion,
         then: @escaping (_ isSame: Bool?) -> Void
@@ -188,12 +191,13 @@ final class SegmentScreening {
             of: segments.map(locate), with: indexed.map(locate), completion: resume)
     }
 
-    /// Marks the segments in each conflict's `rejected` list, so that they are not added to the remote log metadata. A
-    /// conflict means that two remote segments have different records at the same offset, because two clusters have
-    /// written to the bucket.
+    /// Adds the `rejected` segments of each conflict to `self.rejected`, which keeps them out of the remote log
+    /// metadata. A conflict arises when two clusters have written to the same bucket, and two remote segments have
+    /// different records at the same offset.
     ///
-    /// - Returns: A failure if it is unknown which of the two segments this cluster wrote, and the conflicting offset
-    ///   is beyond the end of the local log. Otherwise nil.
+    /// - Returns: Nil on success. The method fails on a conflict that meets both of these conditions:
+    ///   - The broker cannot tell which of the two segments its own cluster wrote.
+    ///   - The conflicting offset is at or beyond the end of the local log.
     private func reject(_ conflicts: [SegmentConflict]) -> RemoteLogFailure? {
         for conflict in conflicts {
             let isAmbiguous = conflict.rejected.count > 1

@@ -35,9 +35,10 @@ public final class SimulatedDisk: @unchecked Sendable {
     /// The longest time that a flusher thread waits for a CPU before it starts its next piece of work, or nil if the
     /// thread never waits.
     public var threadDelayMax: Duration?
-    /// The size in bytes that the disk reports. From this size, the broker derives the limits for its journal and for
-    /// the batches that its logs keep in memory. The size does not limit the writes, which fail only while `isFull` is
-    /// true.
+    /// The disk size in bytes that the broker sees. The broker uses this size to compute two limits: the size of its
+    /// write-ahead journal, and the memory for batches that are not yet written to segments.
+    ///
+    /// The simulated disk does not enforce this size. Writes run out of space only while `isFull` is true.
     public var totalBytes = SimulatedFileSystem.freeBytes
     /// The end of the current disk stall. No fsync completes before this time.
     public private(set) var stalledUntil = Instant.zero

@@ -195,9 +195,10 @@ public final class Workload {
         return readers
     }
 
-    /// Returns the consumed records in `read`, without the records that retention has since deleted. Retention can
-    /// overtake a consumer, which then skips records. The deleted part of the log may thus have gaps in `read`, so the
-    /// simulation does not verify that part.
+    /// Returns the records in `read` that retention has not deleted yet. The simulation verifies only these records.
+    ///
+    /// Retention can delete records before a slow consumer has read them. Below the log start offset, it is therefore
+    /// normal that some records are missing from `read`.
     private func retainedRecords(among read: [TopicPartition: [(offset: Offset, text: String)]])
         -> [TopicPartition: [(offset: Offset, text: String)]]
     {

@@ -42,8 +42,8 @@ public final class SimulatedNode: @unchecked Sendable {
     private var process: SimulatedProcess?
     private let hasListenerLoop: Bool
     private var threadCounts: ThreadCounts
-    /// The server and the event loops of each process that has run on this node. Each `loops` array starts with the
-    /// data loops, which serve the partitions.
+    /// One entry for each process that has run on this node, oldest first. An entry holds the process's server and all
+    /// its event loops. In `loops`, the event loops that serve partitions come first.
     private var servers: [(server: BrokerServer, loops: [SimulatedLoop])] = []
     /// The bucket of the node's tiered storage, or nil if the node has no tiered storage.
     var objectStore: SimulatedObjectStore?

@@ -15,8 +15,8 @@ internal import SimulatedIO
 final class HealthOracle {
     static let outageMax = Duration.seconds(30)
     static let recoveryMax = Duration.seconds(60)
-    /// The time that clients may need to notice a recovery. The health checks may therefore stop reporting a problem
-    /// this long before the clients see the end of the outage.
+    /// The longest time that clients are expected to need to notice that the cluster has recovered. During this time,
+    /// the clients still see an outage, but the health checks are allowed to report no problem.
     private static let clientDelay = Duration.seconds(10)
     private static let interval = Duration.seconds(1)
 
@@ -71,8 +71,8 @@ final class HealthOracle {
             defer { outages[outage] = state }
             state.since = since ?? state.since
             guard now - state.since >= Self.outageMax - Self.clientDelay else { continue }
-            // If no broker responds, there is no report. That counts as an explanation of the outage, because the
-            // operator then sees that the cluster is unreachable.
+            // Check that the health report tells the operator about the outage. If no broker responds, `report` is nil.
+            // This case passes the check too, because the operator sees that the cluster is unreachable.
             let report = cluster.observeHealth().map(HealthReport.init)
             if report.map({ explains($0, outage, partitions) }) ?? true { state.explained = now }
             guard now - state.since >= Self.outageMax else { continue }
@@ -98,9 +98,9 @@ final class HealthOracle {
                     $0.isOf(.quorumMajority, .voterReplaced, .voterBehind)
                 }
         case .missingRecords(let partition):
-            // The partition has lost records. The health checks cannot detect this loss until the broker that had the
-            // records is back. So the report does not have to name the loss. It only has to list some problem of this
-            // partition, other than failing writes or failing reads.
+            // The partition has lost records. The health checks cannot detect the loss until the broker that had the
+            // records is running again. Therefore accept any problem that the health report lists for this partition,
+            // except for failing writes and failing reads.
             return report.problems.contains {
                 $0.partitions.contains(partition) && !$0.isOf(.writesFailing, .readsFailing)
             }
@@ -249,12 +249,12 @@ final class HealthOracle {
                 && finding.evidence.contains("stray-log")
     }
 
-    /// Returns the partitions that a health warning (`finding`) lists, except those whose leader has reported a missing
-    /// journal.
+    /// Returns the partitions that the health warning `finding` lists. Omits each partition whose leader has reported
+    /// that its journal is missing. The journal is the file that holds a durable copy of a log directory's recent
+    /// writes.
     ///
-    /// A leader without its journal cannot tell whether it has lost records, so a warning about its partition is
-    /// justified even if nothing was lost. The invariant `intactLogsAreWhole` checks that the leader's disk was really
-    /// damaged.
+    /// Without that file, a leader cannot tell whether it has lost records, so the warning is justified even if nothing
+    /// was lost. A separate invariant, `intactLogsAreWhole`, checks that the disk of such a leader was really damaged.
     private func partitionsWithIntactJournal(in finding: HealthFinding) -> [TopicPartition] {
         finding.partitions.filter { !finding.evidence.contains("\($0) (missing-journal)") }
     }

@@ -20,16 +20,16 @@ final class Application: @unchecked Sendable {
     /// partition, and begins a new range of numbers each time it starts.
     static let queue = TopicPartition("queue-repartition", 0)
     static let queueGroup: Identifier = "queue"
-    /// The distance between the first numbers of two consecutive runs of the simulated application. The application
-    /// numbers its bank transfers and the records in its repartition topic. Run 0 counts from 0, run 1 counts from
-    /// 100,000, and so on, so that two runs do not use the same number.
+    /// The size of the range of numbers that each run of the simulated application can use. The application numbers its
+    /// bank transfers and the records in its repartition topic. To keep these numbers unique, run 0 counts from 0, run
+    /// 1 counts from 100,000, and so on.
     static let generationDistance = 100_000
     private static let notesPerBatch = 6
 
     let bank: BankApplication
-    /// Offsets in the topic `BankApplication.ledger` that lie inside a batch instead of at the start of a batch. The
-    /// application writes batches of non-transactional records to that topic, and stores here the offset of each record
-    /// except the first record of a batch. The simulation uses the set to detect that a failover would split a batch.
+    /// The offsets in the topic `BankApplication.ledger` at which a truncation would split a batch of non-transactional
+    /// records. For example, a batch with the offsets 10 to 12 adds 11 and 12 to this set. The simulation uses these
+    /// offsets to test failovers that truncate a log in the middle of a batch.
     private(set) var offsetsInsideBatches: Set<Int64> = []
     private let cluster: SimulatedCluster
     private let host: SimulatedClientHost

@@ -3,8 +3,8 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// The checks that exactly one of the two clusters accepts writes to a topic. If both clusters or neither cluster
-/// accepts writes, the cluster mirror must report that state.
+/// The methods that verify that exactly one of the two clusters accepts writes to a topic. If both clusters accept
+/// writes, or if neither does, the cluster mirror must report the problem.
 extension FailoverScenario {
     private static let shortSwitchTimeout = Duration.seconds(4)
     /// If the link between the clusters fails during a planned failover (`--switch`), the mirror must cancel the
@@ -19,8 +19,9 @@ extension FailoverScenario {
         return names
     }
 
-    /// Repeats `--describe` in a cluster until a problem or a warning starts with `prefix`. The method returns at once,
-    /// and `site.admin.isIdle` becomes true after the matching response.
+    /// Starts to run the mirror command `--describe` repeatedly in the cluster `site`, until the output has a problem
+    /// or a warning that starts with `prefix`. This method does not wait for that output. To wait for it, wait until
+    /// `site.admin.isIdle` is true.
     private func describe(in site: SimulatedSite, untilReported prefix: String) {
         site.execute(command(.describe)) { result in
             result.mirrors.flatMap { $0.problems + $0.warnings }.contains { $0.hasPrefix(prefix) }
@@ -116,8 +117,9 @@ extension FailoverScenario {
         }
     }
 
-    /// Checks that a planned failover of all topics is rejected because of `leftoverTopic`, a topic that exists only in
-    /// the mirror's destination cluster. Then excludes that topic from the mirror.
+    /// Checks that a planned failover of all topics is rejected while the mirror cannot copy one of the selected
+    /// topics. That topic, `leftoverTopic`, is missing in the mirror's source cluster. After the check, this method
+    /// excludes the topic from the mirror.
     func excludeLeftoverTopic() throws(MirrorViolation) {
         guard let topic = unprotectedTopic else { return }
         var preview = command(.switchOver, topics: [".*"])

@@ -37,9 +37,10 @@ package final class FailoverScenario {
     /// A topic that exists only in the former source cluster. The topic was created shortly before the last failover,
     /// and the mirror had no time to copy it.
     private(set) var leftoverTopic: Identifier?
-    /// The money transfers of the simulated bank application that the scenario checks after a failover. The application
-    /// has aborted the transactions of the `aborted` transfers. The `required` transfers must survive every later
-    /// failover.
+    /// The money transfers of the simulated bank application, which the scenario checks after each failover.
+    ///
+    /// - `aborted`: The transfers whose transactions the application has aborted. Consumers must not see them.
+    /// - `required`: The transfers that must survive every later failover.
     private var transfers: (aborted: Set<String>, required: Set<String>) = ([], [])
 
     var time: VirtualTime { writable.cluster.time }
@@ -116,8 +117,10 @@ package final class FailoverScenario {
         }
     }
 
-    /// Returns the name of the additional topic that the application may create while the mirror is running. `round` is
-    /// the number of earlier failovers.
+    /// Returns the name of a topic that the simulation may create after mirroring has started. The simulated bank
+    /// application also writes its transfers to this topic.
+    ///
+    /// - Parameter round: The number of failovers so far.
     private static func lateLedger(of round: Int) -> Identifier { "ledger-late-\(round)" }
 
     func command(_ action: ClusterMirrorAction, topics: [String] = [])
@@ -131,8 +134,8 @@ package final class FailoverScenario {
     /// Starts to mirror the writable cluster to the standby cluster. After a failover, the two clusters have swapped
     /// roles, so this call starts a failback.
     ///
-    /// The method then stops the fault injection, and waits for the mirror to catch up. When the method returns, a
-    /// failover would keep every transaction of the simulated application that was acknowledged before the wait began.
+    /// The method then stops injecting faults, and notes which transactions have been acknowledged to the simulated
+    /// application. It waits until the mirror has copied enough for these transactions to survive a failover.
     private func startMirror() throws(MirrorViolation) {
         standby.endFaults()
         let moved = writable.cluster.checker.committedMetadata.clusterMirror(Self.mirrorName)
@@ -143,8 +146,8 @@ package final class FailoverScenario {
         for topic in topics + [Self.lateLedger(of: round)] {
             standby.cluster.checker.stopChecking(topic: topic)
         }
-        // In some runs, let the former source cluster run for a while before the failback begins. That cluster can then
-        // compact the records that the other cluster never received.
+        // In some runs, delay the failback. The delay gives the former source cluster time to compact its logs,
+        // including the records that were not mirrored before the failover.
         if round > 0, isChosen(oneIn: 2) {
             try waitUntilHealthy([standby])
             try checkFormerSource(wasSwitched: lastMove == .plannedSwitch)
@@ -182,9 +185,9 @@ package final class FailoverScenario {
     private func waitForCut() throws(MirrorViolation) {
         transfers.required.formUnion(application?.bank.acknowledged ?? [])
         let (checker, start) = (standby.cluster.checker, time.wallTime)
-        // Wait until the mirror's failover offsets (its cut) include every transaction that was acknowledged before
-        // `start`. A transaction's markers can be written after its acknowledgement. To allow for that delay, require a
-        // cut that reflects the source cluster more than 300 ms after `start`.
+        // Wait until a failover would keep every transaction that was acknowledged before `start`. A transaction's
+        // markers can be written shortly after its acknowledgement, so add a margin: the mirror must be complete up to
+        // a time more than 300 ms after `start`.
         let cutTime = start + .milliseconds(300)
         try wait(until: "a new cut has all topics and groups") {
             let (image, topics) = (checker.committedMetadata, mirroredTopics)
@@ -259,9 +262,9 @@ package final class FailoverScenario {
     /// Waits until a failover would truncate a mirrored partition in the middle of a record batch. Gives up after a few
     /// seconds. Without this wait, the simulation would rarely test such a truncation.
     private func waitForCutInsideBatch() {
-        // A failover truncates inside a batch only if that batch is non-transactional and no transactional batch
-        // follows it. To make this possible in partition 0 of the ledger topic, stop the simulated application from
-        // writing transactions to that partition.
+        // The failover offset can lie inside a batch only if that batch is non-transactional and no transactional batch
+        // follows it. So stop the application's transactions in partition 0 of the ledger topic. The application keeps
+        // writing non-transactional batches there.
         application?.bank.accounts.removeAll { $0 == TopicPartition(BankApplication.ledger, 0) }
         let deadline = time.now + .seconds(8)
         while time.now < deadline, !time.isHalted {
@@ -330,8 +333,9 @@ package final class FailoverScenario {
         (lastMove, leftoverTopic) = (move, isLeftOver ? late : nil)
     }
 
-    /// Reads the cluster that has become writable and checks its contents. The read is repeated with each replica as
-    /// the leader. Returns the cluster's records and group offsets.
+    /// Reads and checks the contents of the `standby` cluster after a failover to that cluster. The method makes each
+    /// in-sync replica the leader in turn, and checks that every leader returns the same contents. Returns the
+    /// cluster's records and group offsets.
     private func verify() throws(MirrorViolation) -> SiteContents {
         try waitUntilHealthy([standby])
         let (cluster, partitions) = (standby.cluster, mirroredPartitions)

@@ -7,8 +7,9 @@ struct MirrorViolation: Error {
     init(_ invariant: String, _ details: String) { description = "\(invariant): \(details)" }
 }
 
-/// The records that a `read_committed` consumer receives from a cluster, and the group offsets of the `Application`.
-/// The methods check the guarantees of a failover.
+/// The data in one simulated cluster: the records that a `read_committed` consumer receives, and the committed offsets
+/// of the test application's consumer groups. The methods check that this data meets the guarantees of a mirror
+/// failover.
 struct SiteContents {
     struct Record: Equatable {
         let offset: Offset
@@ -102,8 +103,8 @@ struct SiteContents {
         let isConsecutive = zip(numbers, numbers.dropFirst()).allSatisfy {
             $0 + 1 == $1 || $1.isMultiple(of: Application.generationDistance)
         }
-        // The first unprocessed record is normally at the group's committed offset. The record can also be one offset
-        // later, because a failover may have written an abort marker at the committed offset.
+        // The next record for the consumer group is normally exactly at the group's committed offset. Also accept a
+        // record one offset later, because a failover may have written an abort marker at the committed offset.
         guard (0...1).contains((pending.first?.offset ?? queueEnd) - offset), isConsecutive else {
             throw MirrorViolation(
                 "unprocessedRecordsRemain",

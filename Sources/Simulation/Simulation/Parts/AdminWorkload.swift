@@ -87,8 +87,10 @@ final class AdminWorkload {
 
     private func drawGuarded() -> Workload { guarded[cluster.randomInt(0...guarded.count - 1)] }
 
-    /// Makes a replica lag while `min.insync.replicas` is raised. The leader's metadata updates are delayed, so the
-    /// leader sees the ISR shrink before it sees the new `min.insync.replicas` (docs/design/replication.md).
+    /// Runs a scenario in which a partition leader learns of two changes in the wrong order
+    /// (docs/design/replication.md). First `min.insync.replicas` is raised, and then a lagging follower leaves the ISR.
+    /// The scenario delays the leader's metadata updates, so that the leader sees the smaller ISR while it still uses
+    /// the old `min.insync.replicas`.
     private func raiseMinISRWhileReplicaLags() {
         let workload = drawGuarded()
         let topic = workload.topic
@@ -111,15 +113,15 @@ final class AdminWorkload {
         }
     }
 
-    /// Lowers `min.insync.replicas` while a partition leader is paused (docs/design/replication.md). The scenario has
-    /// these steps:
+    /// Runs a scenario in which a paused partition leader learns two changes at once: it has lost its leadership, and
+    /// `min.insync.replicas` has been lowered (docs/design/replication.md).
     ///
     /// 1. `min.insync.replicas` is set to 3, and one of the two followers is killed. The leader cannot commit new
     /// records.
     /// 2. The leader and the other follower are paused.
-    /// 3. The killed follower restarts and becomes the leader.
+    /// 3. The killed follower restarts. As the only running replica, it becomes the new leader.
     /// 4. `min.insync.replicas` is lowered to 2.
-    /// 5. The old leader resumes, and learns of the new leader and the lower value at the same time.
+    /// 5. The two paused brokers resume.
     private func lowerMinISRWhileLeaderIsPaused() {
         let workload = drawGuarded()
         let inSync = cluster.checker.inSync(workload.partitions[0]).map {

@@ -39,12 +39,12 @@ final class BucketAttachment {
 
     deinit { cluster.end() }
 
-    /// Starts a new cluster, and recreates the topics of the `original` cluster from the tiered storage bucket. Then
-    /// reads these topics with `read_committed`. Invariant violations in the new cluster are reported to the invariant
-    /// checker of `original`.
+    /// Starts a new cluster, recreates the topics of the `original` cluster from the tiered storage bucket, and
+    /// consumes these topics with `read_committed`. Invariant violations in the new cluster are reported to the
+    /// invariant checker of `original`.
     ///
-    /// - Returns: The consumed records at the offsets that the bucket must contain. These are the offsets that a
-    ///   replica in `original` has already deleted from its local log.
+    /// - Returns: The consumed records that at least one replica in `original` has already deleted from its local log.
+    ///   Only these records are required to be in the bucket.
     func attachAndRead(_ workloads: [Workload]) -> [TopicPartition: [(
         offset: Offset, text: String
     )]] {
@@ -121,8 +121,9 @@ final class BucketAttachment {
             let attached = Workload(
                 on: cluster, topic: workload.topic, partitionCount: workload.partitionCount)
             let reader = attached.makeReader(isolation: .readCommitted)
-            // Start to read at the first retained remote offset. Retention deletes segments in any order, so the bucket
-            // may have gaps below the original cluster's log start offset.
+            // The bucket was written by an earlier cluster, `original`. Start to read at that cluster's log start
+            // offset. The bucket may have gaps below this offset, because retention deletes expired segments in any
+            // order.
             var starts: [TopicPartition: StartPosition] = [:]
             for partition in workload.partitions {
                 let remote = invariants.remoteOffsets(of: partition)

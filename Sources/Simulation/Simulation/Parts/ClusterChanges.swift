@@ -68,8 +68,9 @@ final class ClusterChanges: SwarmPart {
         for partition in partitions { admin.move(partition, of: broker.id, to: target) }
     }
 
-    /// Moves a partition's leadership without a broker failure. The method delays the metadata updates of all brokers
-    /// except the old and the new leader. The delayed brokers then send their transaction markers to the old leader.
+    /// Moves a partition's leadership without a broker failure. Only the old and the new leader learn of the move at
+    /// once. The other brokers receive the metadata update late, so they keep sending transaction markers to the old
+    /// leader for a while.
     func inject(_ fault: Fault) -> Bool {
         guard fault == .leaderMove, admin.isIdle else { return false }
         let partition = cluster.pick(partitions)

@@ -38,9 +38,11 @@ extension FaultInjector {
         return true
     }
 
-    /// Empties the logs' manifest files on all serving brokers. An operator's script that removes all `*.deleted` files
-    /// would have the same effect, because the name of a manifest file ends in `.deleted`. All replicas lose their
-    /// manifests, so no replica can learn its log start offset from another replica's intact manifest.
+    /// Empties the manifest file of every log on all serving brokers. No replica is left with an intact manifest file
+    /// from which the other replicas could learn the log start offset.
+    ///
+    /// In production, a script that removes all `*.deleted` files would have this effect, because manifest files are
+    /// named `.martlet_manifest.deleted`.
     private func emptyAllManifests() -> Bool {
         for node in cluster.brokers where node.isServing {
             restart(node) { for path in manifestPaths(on: node) { shorten(path, to: 0, on: node) } }

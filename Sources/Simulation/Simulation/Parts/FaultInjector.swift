@@ -16,8 +16,8 @@ internal import SimulatedIO
 final class FaultInjector {
     let cluster: SimulatedCluster
     var faultCount = 0
-    /// The node whose disk was replaced, or that has lost the end of a log. Once this value is set, fault injection
-    /// must not destroy records on any other node.
+    /// The node on which an injected fault has destroyed data, for example by replacing the disk or by cutting off the
+    /// end of a log. A simulation run allows such data loss on only one node.
     var replaced: BrokerID?
     private var nodesIgnoringFsync: Set<BrokerID> = []
     /// Nodes whose disks were full, failed or stalled. They need a restart to bring offline directories back.
@@ -84,8 +84,9 @@ final class FaultInjector {
     /// the voter changes, so that it does not inject more faults than the quorum can tolerate.
     func coordinate(with voters: VoterChangeWorkload?) {
         guard let voters else { return }
-        // Tell the invariant checker the smallest possible number of voters, which is two fewer than the number of
-        // controllers. The workload may remove one voter, and a delayed request may remove a second voter.
+        // Tell the invariant checker the smallest possible number of voters. Up to two controllers can be missing from
+        // the voter set. The workload removes only one voter at a time. However, an earlier removal request can be
+        // delayed, and take effect while another voter is already removed.
         cluster.checker.setVoterCount(cluster.plan.controllers.count - 2)
         mayReplaceVoterDisk = { voters.areAllControllersVoters }
         onLeaderIsolated = { voters.leaderCutOff($0) }
@@ -254,12 +255,14 @@ final class FaultInjector {
             cluster.randomInt(0...corruptiblePartitions.count - 1)]
         var batches = cluster.checker.repairableBatches(topicPartition, on: node.id)
         if inHeader {
-            // Do not corrupt the batches within 8 offsets of the end of the committed records (`end`). The bit flip
-            // below can raise a base offset by up to 4, which could move such a batch beyond `end`. The invariant
-            // checker would then mistake the old batch for a newly committed batch.
+            // Corrupt only batches that end at least 8 offsets before `end`, the end of the committed records. The bit
+            // flip below can raise a batch's base offset by up to 4, and the margin of 8 keeps the corrupted batch
+            // below `end`. If the batch moved beyond `end`, the invariant checker would mistake it for a newly
+            // committed batch.
             let end = cluster.checker.committedEnd(of: topicPartition)
-            // Do not corrupt the segment that contains the end of the committed records. The checker stops parsing a
-            // segment at a corrupt base offset, so it would miss the batches that are later committed in that segment.
+            // Do not corrupt the segment that contains offset `end`, because more batches can still be committed in
+            // that segment. The invariant checker stops reading a segment at a corrupt base offset, so it would never
+            // see these batches.
             let lastPath = node.paths(of: topicPartition, endingIn: ".log").last { path in
                 let name = path.split(separator: "/").last.flatMap { SegmentFileName(String($0)) }
                 return name?.offset ?? .zero <= end
@@ -275,8 +278,9 @@ final class FaultInjector {
             : cluster.randomInt(Self.firstCorruptibleByte...batch.bytes.count - 1)
         bitFlipNode = node.id
         cluster.checker.recordCorruption(of: topicPartition, on: node.id)
-        // Remove a segment only if at least two later segments exist. Recovery uses the log's manifest file to detect
-        // the loss, and the manifest on disk might not list the newest closed segment yet.
+        // Simulate the loss of a segment only if recovery can detect that loss. Recovery detects it by comparing the
+        // segment files with the list in the log's manifest file. That list may not include the newest closed segment
+        // yet, so choose only a segment that is followed by at least two other segments.
         let later = batches.filter { $0.offsets.lowerBound > batch.offsets.lowerBound }
         if byte % 4 == 0, Set(later.map(\.path)).subtracting([batch.path]).count >= 2 {
             loseSegment(of: batch, from: byte % 8 == 0 ? nil : byte, on: node)

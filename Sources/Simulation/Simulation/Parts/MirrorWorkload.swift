@@ -28,8 +28,8 @@ final class MirrorWorkload: SwarmPart {
     /// delay, the peer compacts its logs before the mirror has copied them. The mirrored logs then have offset gaps.
     private var linkDelay: Duration
 
-    /// Creates a second cluster (the peer), which has no faults. Also creates the mirrors between the peer and the
-    /// cluster under test that `selection` requires.
+    /// Creates a second cluster (the peer), in which no faults are injected. `selection` determines whether the cluster
+    /// under test is mirrored to the peer, and whether the peer is mirrored to the cluster under test.
     ///
     /// - Parameter workloads: The topics of the cluster under test.
     init(on cluster: SimulatedCluster, _ selection: SwarmSelection, workloads: [Workload]) {
@@ -43,8 +43,8 @@ final class MirrorWorkload: SwarmPart {
             cluster.checker.report(violation.rule, "in the peer cluster: \(violation)")
         }
         if selection.has(.mirrorSource) {
-            // Mirror only the topics that keep their records. A mirrored topic fails, as intended, if its source
-            // removes a record or a tombstone before the mirror has copied it.
+            // Leave out the topics that could lose a record or a tombstone before the mirror has copied it, for example
+            // through retention. The mirror would correctly report such a topic as failed.
             let retained = workloads.filter {
                 !$0.history.allowsRetention && !$0.history.isVolatile
                     && (!$0.isCompacted || $0.history.keyCount != nil)

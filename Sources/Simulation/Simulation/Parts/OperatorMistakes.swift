@@ -13,8 +13,11 @@ internal import SimulatedIO
 /// - It restarts the other brokers within `election.log.comparison.timeout.ms`. The controller waits that long to
 ///   compare the replicas' logs, so it can elect a replica that has all records.
 final class OperatorMistakes: SwarmPart {
-    /// How long the cluster may take to become fully replicated after all brokers have started. This is shorter than
-    /// `election.log.comparison.timeout.ms`, so an election that waits needlessly is a violation.
+    /// The time within which the cluster must become fully replicated after all brokers have started.
+    ///
+    /// Once all brokers are running, the controller has no reason to delay a leader election until
+    /// `election.log.comparison.timeout.ms` expires. This limit is shorter than that timeout, so that such a delay
+    /// fails the simulation.
     private static let recoveryTimeout = Duration.seconds(15)
 
     private let cluster: SimulatedCluster
@@ -121,8 +124,8 @@ final class OperatorMistakes: SwarmPart {
         case 1: restartController()
         default: restart(original)
         }
-        // After repeated pauses, a leader can classify the broker as a slow replica. The leader then keeps the broker
-        // out of the ISR for at least 20 seconds.
+        // Allow extra time for the recovery. If the steps above have paused `original` repeatedly, a partition leader
+        // can classify that broker as a slow replica, and keep it out of the ISR for at least 20 seconds.
         awaitRecovery(within: .seconds(90))
         duplicate.kill()
     }

@@ -12,8 +12,9 @@ internal import SimulatedIO
 /// delete a record until the operator confirms the recovery.
 final class QuorumRecoveries: SwarmPart {
     private let cluster: SimulatedCluster
-    /// The workloads whose topics the scenario checks for deleted records. The brokers must not delete any record until
-    /// an operator has confirmed the quorum recovery (`DeletionHold`). The topics are neither compacted nor tiered.
+    /// The workloads that this scenario watches, to check that no record disappears from their topics. The topics are
+    /// neither compacted nor tiered. The brokers must not delete any record until an operator has confirmed the quorum
+    /// recovery (`DeletionHold`).
     private let watched: [Workload]
     private let voters: VoterChangeWorkload?
     private let admin: SimulatedAdmin

@@ -1,10 +1,11 @@
 internal import Model
 
-/// The features and faults of one swarm run (Groce et al., "Swarm Testing", ISSTA 2012).
+/// The features and faults of one simulation run. Each run enables only a small random subset, because some states can
+/// be reached only while a certain fault is absent (Groce et al., "Swarm Testing", ISSTA 2012).
 ///
-/// Each run omits most features and faults, because some states can be reached only while a certain fault does not
-/// occur. The choice of a feature or fault depends only on the seed and on its name. Adding a feature or fault
-/// therefore does not change the other choices of a seed, unless the addition conflicts with these choices.
+/// Each feature or fault is chosen by a hash of its name and the seed. So when a developer adds a new feature or fault,
+/// existing seeds keep their other choices. The exception is a fault that cannot be combined with the new feature or
+/// fault.
 struct SwarmSelection: Equatable, Sendable {
     /// The features and faults of one kind of simulation: those that every seed uses, and the optional features and
     /// faults from which each seed chooses.
@@ -89,8 +90,9 @@ struct SwarmSelection: Equatable, Sendable {
 
     /// Returns the inverse of the probability that a seed selects the fault. For example, 5 means one seed in five.
     private static func rarity(of fault: Fault) -> UInt64 {
-        // Select these two faults often. Some bugs appear only if a replica stays down while several specific features
-        // are enabled. Few seeds would otherwise select that combination.
+        // `longAbsence` and `rollingOutage` keep a replica down. Some bugs appear only if that happens while several
+        // specific features are enabled. Select each of these two faults for half of the seeds, so that enough seeds
+        // test such combinations.
         if fault == .longAbsence || fault == .rollingOutage { return 2 }
         if fault == .uncleanElection || fault == .laggingMetadata { return 3 }
         if fault == .slowBroker { return 30 }

@@ -57,9 +57,11 @@ extension TieredCluster {
         for partition in partitions {
             guard let key = cluster.checker.key(of: partition), let leader = inSync(partition).last
             else { continue }
-            // Restore the metadata of two kinds of remote segments: segments that are marked as deleted, and segments
-            // that start before the leader's local log. The other segments need no metadata, because the leader still
-            // has their records locally and uploads these records again.
+            // Add two kinds of remote segments to the remote log metadata again:
+            // - Segments that the bucket marks as deleted, so that the cluster completes their deletion.
+            // - Segments that start below the first offset of the leader's local log.
+            //
+            // Skip all other segments. The leader still has their records locally, and will upload the records again.
             let localStart = localStart(of: partition, on: leader)
             let changes = stored.filter { listed, metadata in
                 listed.name.topicID == key.topicID.uuid && listed.name.partition == key.partition
@@ -69,9 +71,9 @@ extension TieredCluster {
             }
             append(changes, of: partition.topic, key, using: admin)
         }
-        // Some remote segments still have no metadata, because the leader has their records locally and will upload
-        // them again. Wait for these uploads. A follower may already have deleted its local copies of the records, and
-        // then depends on the uploaded segments.
+        // The loop above skipped the segments whose records are still in the leader's local log. Wait until the leader
+        // has uploaded these records again. A follower needs these uploads if it has already deleted its own local copy
+        // of the records.
         cluster.wait(2_000...3_000)
     }
 

@@ -2,14 +2,14 @@ internal import Model
 internal import SimulatedIO
 
 /// The unclean election scenario of a randomized (swarm) simulation. The scenario elects a follower whose log is
-/// incomplete. That follower is either still catching up, or is rebuilding its log from the leader's compacted log
+/// incomplete, because the follower is still catching up or is rebuilding its log from the leader's compacted log
 /// (decision 0350).
 ///
 /// The scenario checks that the other replicas keep the records that the new leader lacks. The simulation's replication
-/// invariants separately check that the new leader keeps its own records.
+/// invariants check that the new leader keeps its own records.
 ///
-/// The simulation expects the topics in `workloads` to lose no acknowledged records. An unclean election does lose such
-/// records, so the scenario does not list its topic there.
+/// An unclean election loses acknowledged records. The scenario therefore leaves its topic out of
+/// `SwarmPart.workloads`, because the simulation would report a loss in a listed topic as a failure.
 final class UncleanElections: SwarmPart {
     private static let throttle = "replica.alter.log.dirs.io.max.bytes.per.second"
     private static let retentionBytes = 2_048
@@ -24,15 +24,17 @@ final class UncleanElections: SwarmPart {
     private var partition: TopicPartition { workload.partitions[0] }
     private var checker: InvariantChecker { cluster.checker }
 
-    /// Creates the scenario, or returns nil if the simulation run leaves the unclean elections to
-    /// `TieredStorageWorkload`. That is the case in a run that has tiered storage but no compaction, retention or
-    /// mirroring.
+    /// Creates the unclean election test for one simulation run.
+    ///
+    /// Returns nil if the run uses tiered storage but no compaction, retention or mirroring. In such a run,
+    /// `TieredStorageWorkload` tests unclean elections instead.
     init?(on cluster: SimulatedCluster, _ selection: SwarmSelection, mirrored: [TopicPartition]) {
         let hasOtherTopics = selection.has(.compaction) || selection.has(.retention)
         guard !selection.has(.tiering) || hasOtherTopics || !mirrored.isEmpty else { return nil }
         var settings = [("internal.segment.bytes", "1024")]
-        // Use a compacted topic in most runs, so that these runs can test log rebuilds. A follower has to rebuild its
-        // log only if it has missed a compaction.
+        // Use a compacted topic in most runs, because this test needs compaction to cause a log rebuild. A follower
+        // must copy its log again from the leader if the leader has compacted records that the follower has not fetched
+        // yet.
         if selection.has(.compaction) || cluster.isChosen(oneIn: 2) {
             settings = RecordWorkloads.compaction()
         } else if selection.has(.retention) {
@@ -124,8 +126,9 @@ final class UncleanElections: SwarmPart {
         }
     }
 
-    /// Elects the out-of-date broker `stale` as the leader of `partition` and of the `mirrored` partitions. `stale` is
-    /// the only running broker. Returns true if at least one of these elections was unclean.
+    /// Makes the out-of-date broker `stale`, which is the only running broker, the leader of `partition`. Does the same
+    /// for the partitions that a cluster mirror writes to (`mirrored`). Returns true if at least one of these elections
+    /// was unclean.
     private func elect(_ stale: SimulatedNode) -> Bool {
         if cluster.isChosen(oneIn: 2) {
             cluster.wait(0...500)

@@ -2,8 +2,8 @@ package import InternalRecords
 package import Model
 internal import SimulatedIO
 
-/// One of the two clusters in a cluster mirror simulation, with its own randomly selected faults and replica moves. The
-/// folder `Mirroring` provides the workload and the checks.
+/// One of the two clusters in a cluster mirror simulation. Each cluster gets its own random faults and replica moves.
+/// The simulation's workload and checks are in the source directory `Mirroring`.
 package final class SimulatedSite {
     /// The features and faults that the simulator may enable in each of the two simulated clusters. The list omits the
     /// faults that can lose an acknowledged record. It also omits the faults that need the simulator's standard

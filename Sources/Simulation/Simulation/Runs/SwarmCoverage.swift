@@ -23,8 +23,8 @@ public struct SwarmCoverage: Sendable {
         branches.formUnion(other.branches)
     }
 
-    /// Two lines of text: the number of exercised combinations of a feature and a fault, and the cases of log recovery
-    /// that no run has reached.
+    /// A two-line summary of what the simulation runs have covered. The first line states how many pairs of a feature
+    /// and a fault the runs have tested. The second line lists the branches of log recovery that no run has reached.
     public var summary: String {
         let possible = Fault.allCases.map { Self.possibleFeatures(with: $0).count }.reduce(0, +)
         let missing = Fault.allCases.map { missingFeatures(with: $0).count }.reduce(0, +)

@@ -6,7 +6,8 @@ internal import SimulatedIO
 /// (docs/design/build-and-tests.md).
 ///
 /// The run starts one `SwarmPart` for each feature, and alternates between injecting and healing faults. It then heals
-/// all faults, lets each part verify its results, and compares the records that each replica serves as leader.
+/// all faults, and lets each part verify its results. Finally, it makes each replica the leader in turn, and compares
+/// the records that these leaders serve.
 final class SwarmScenario {
     private static let stepCount = 18
     /// The number of extra steps that a scripted sequence of faults (`Fault.Timing.episode`) counts toward the run's

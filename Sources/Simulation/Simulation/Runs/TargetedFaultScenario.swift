@@ -103,8 +103,8 @@ public final class TargetedFaultScenario {
     // MARK: Sequences
 
     /// Tests that a replica stays assigned to its failed log directory (docs/design/storage.md). The directory fails
-    /// while the ISR has its minimum size, so the replica joins the eligible leader replicas (ELR). Later, the ISR
-    /// grows again and the replica leaves the ELR. This step must not change the replica's directory assignment.
+    /// while the ISR has its minimum size, so the replica joins the eligible leader replicas (ELR). When the ISR grows
+    /// again, the replica leaves the ELR. Leaving the ELR must not change the replica's directory assignment.
     private func failDirectoryOfEligibleReplica() {
         var replicas = inSync
         let victim = replicas.remove(at: cluster.randomInt(0...2))
@@ -154,8 +154,8 @@ public final class TargetedFaultScenario {
     /// (KIP-853).
     ///
     /// To keep the addition uncommitted, the scenario stalls the disks of two of the three voters: the leader and the
-    /// added voter. The remaining voter must keep fetching. The leader accepts a removal only if a majority of the
-    /// voters that would remain is active.
+    /// added voter. The third voter must keep fetching, because the leader accepts a removal only if a majority of the
+    /// remaining voters is active.
     private func changeVotersConcurrently() {
         guard let leader = cluster.controller else {
             return cluster.checker.report(.clusterRecovers, "the quorum has no leader")
@@ -216,9 +216,12 @@ public final class TargetedFaultScenario {
         }
     }
 
-    /// Flips a bit in a batch of the leader's log, and reads that batch before the log scrubber finds the damage
-    /// (docs/design/storage.md). After the log has been repaired, the same broker becomes the leader again, so the
-    /// run's final read checks that broker's repaired copy of the batch.
+    /// Flips a bit in a batch of the leader's log, and makes a consumer read that batch before the log scrubber finds
+    /// the damage (docs/design/storage.md).
+    ///
+    /// Another replica then becomes the leader, and the damaged log is repaired. Finally, this method moves the
+    /// leadership back to the original leader, so that the consumer reads the repaired batch at the end of the
+    /// simulation.
     private func readCorruptBatchOfLeader() {
         let (leader, checker) = (inSync[2], cluster.checker)
         advance(milliseconds: 1_500...2_500)

@@ -5,9 +5,9 @@ internal import Model
 /// The methods that append the config records which store the state of deleted topics (`DeletedTopic`) and of cluster
 /// mirrors (`ClusterMirror`).
 extension MetadataDraft {
-    /// The metadata stores the state of a deleted topic or a cluster mirror as configs. This method sets the config
-    /// `key` of that state, or removes the config if `value` is nil. The method appends no metadata record if the
-    /// config already has that value.
+    /// Sets the config `key` of `resource`, or removes the config if `value` is nil. `resource` is a deleted topic or a
+    /// cluster mirror, whose state the metadata stores as configs. Appends no metadata record if the config already has
+    /// that value.
     mutating func setState(_ key: String, to value: String?, in resource: ConfigResource) {
         guard image.config(key, of: resource) != value else { return }
         append(.config(ConfigRecord(resource.kind, resource.name, key, value)))
@@ -18,11 +18,11 @@ extension MetadataDraft {
         setState(key, toParts: parts, in: ConfigResource(deletedTopic: topic))
     }
 
-    /// Stores a serialized value in the cluster metadata, as configs of a deleted topic or a cluster mirror
-    /// (`resource`).
+    /// Stores a serialized value in the cluster metadata. The metadata keeps the internal state of deleted topics and
+    /// of cluster mirrors in config records, and `resource` identifies the topic or the mirror.
     ///
-    /// The elements of `parts` become the configs `<key>.0`, `<key>.1` and so on. If the previous value had more parts,
-    /// this method removes the leftover configs.
+    /// The caller has split the value into `parts`. Each part becomes one config: `<key>.0`, `<key>.1` and so on. If
+    /// the previous value had more parts, this method removes the leftover configs.
     mutating func setState(_ key: String, toParts parts: [String], in resource: ConfigResource) {
         var index = 0
         while index < parts.count || image.config("\(key).\(index)", of: resource) != nil {
@@ -56,9 +56,9 @@ extension MetadataDraft {
         guard var state = image.mirroredTopic(id)?.state, state.phase != .stopped,
             image.deletedTopic(id) != nil
         else { return removeState(resource) }
-        // A mirror regularly computes the offsets at which a failover would truncate its topics' logs. It stores the
-        // time of these offsets once for all topics (`cutTime`). The deleted topic gets no new offsets, but the shared
-        // time keeps advancing. So save the current value of `cutTime` in the topic's own state.
+        // Copy the mirror's `cutTime` into the topic's own state. `cutTime` is the time up to which the mirror's topics
+        // are complete copies of their source topics. It keeps advancing for the other topics, but the mirror no longer
+        // copies the deleted topic.
         //
         // Also take the topic out of a planned failover that is in progress.
         if state.isInCut {

@@ -51,23 +51,23 @@ public struct ReplicaLogEnd: Hashable, Sendable {
         return endOffset > other.endOffset
     }
 
-    /// Returns true if it is safe and better to elect this replica as leader instead of `other`. The result can be true
-    /// even if this replica is not an eligible leader replica.
+    /// Returns true if this replica should be elected leader instead of `other`, even though this replica may not be an
+    /// eligible leader replica (ELR).
     ///
-    /// This replica's log must be longer than the log of `other`. However, the additional records may be uncommitted,
-    /// and may conflict with committed records (Raft, figure 8). For that reason, one of these conditions must hold
-    /// too:
+    /// This replica's log must be longer than the log of `other`. Length alone is not enough, because the extra records
+    /// may be uncommitted and conflict with committed records (Raft, figure 8). So one of these conditions must also
+    /// hold:
     ///
-    /// - This log has committed records that `other` lacks.
-    /// - This log contains all records of `other`, and shows no sign of having missed a DeleteRecords request.
+    /// - This replica has committed records that `other` lacks.
+    /// - This replica has all records of `other`, and appears to have applied the same DeleteRecords requests.
     func supersedes(_ other: ReplicaLogEnd) -> Bool {
         guard isLonger(than: other) else { return false }
         let common = commonEnd(with: other)
         if highWatermark > common ?? other.endOffset { return true }
-        // This replica's log cannot be compared with the log of `other` if the two logs have no offset in common. That
-        // can happen after old records were deleted. In that case, it is enough that this replica has records from the
-        // partition's most recent leader. A log with such records matches that leader's log, so it cannot conflict with
-        // committed records.
+        // Check whether this replica has all records of `other`. After old records were deleted, the two logs may have
+        // no offset in common, so that they cannot be compared. In that case, treat the check as passed if this replica
+        // has records from the partition's most recent leader. This is safe because this replica's log then matches
+        // that leader's log, and cannot conflict with committed records.
         let hasNoOverlap = max(startOffset, other.startOffset) >= other.endOffset
         let containsOther =
             other.endOffset == .zero || common == other.endOffset
@@ -75,14 +75,15 @@ public struct ReplicaLogEnd: Hashable, Sendable {
         return containsOther && !mayHaveMissedDeletion(appliedBy: other)
     }
 
-    /// Returns true if this log may have missed a DeleteRecords request that `other` has applied. DeleteRecords does
-    /// not wait for replicas that are ineligible to become the leader, so these replicas can miss the request.
+    /// Returns true if this replica may have missed a DeleteRecords request that `other` has applied. A replica can
+    /// miss a request because DeleteRecords waits only for the replicas that are eligible to become the leader.
     ///
-    /// The sign of a missed request is that this log starts at a lower offset than `other`. However, retention can have
-    /// the same effect, because each replica applies retention independently.
+    /// The method suspects a missed request if this log starts at a lower offset than the log of `other`. The suspicion
+    /// can be wrong, because retention also moves each replica's start offset independently.
     ///
-    /// The result is always false if this log has records from the partition's most recent leader. These records may be
-    /// committed. A wrong result of true would prevent this replica's election, and the records would be lost.
+    /// A suspected replica is not elected instead of `other`, so the records that only this replica has would be lost.
+    /// Records from the partition's most recent leader might be committed and must not be lost. The method therefore
+    /// returns false if this log has such records.
     private func mayHaveMissedDeletion(appliedBy other: ReplicaLogEnd) -> Bool {
         startOffset < other.startOffset && !hasRecordsOfLastLeader
     }

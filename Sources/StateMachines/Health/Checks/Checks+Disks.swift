@@ -14,9 +14,9 @@ extension ClusterHealthData {
         }
     }
 
-    /// Downgrades a finding about low disk space or inodes to a warning if clients are not affected. The warning omits
-    /// the remedies that discard data, because the operator has time to add space. All other findings are returned
-    /// unchanged.
+    /// Returns a milder version of a finding about low disk space or inodes, if the shortage does not affect clients.
+    /// The milder version is only a warning. It does not advise the operator to discard data, because there is still
+    /// time to add space. Any other finding is returned unchanged.
     private func adjustedToClients(_ finding: HealthFinding, of id: BrokerID) -> HealthFinding {
         guard finding.isOf(.diskSpace, .diskInodes),
             finding.severity != .error || hasFailedOver(from: id)
@@ -72,8 +72,9 @@ extension NodeHealthData {
         // directories reject writes, the node's health data does not show which partitions are affected.
         let rejectsAllWrites = directories.allSatisfy { $0.state == .offline || $0.isExhausted }
         let release = uploadedTopic.map { [Remedy.releaseUploadedSegments(of: $0)] } ?? []
-        // If the node has a tiered topic with uploaded segments, suggest deleting their local copies instead of
-        // lowering the retention. A lower retention would also delete that topic's records in remote storage.
+        // Choose how the operator should free disk space. If the node has segments that are already in tiered storage,
+        // suggest deleting the local copies of these segments. In that case, do not suggest lowering the topic's
+        // retention, because that would also delete the records in tiered storage.
         let deletions: [Remedy] = [.purgeDeletedTopics] + (release.isEmpty ? [.lowerRetention] : [])
         return directories.flatMap { directory -> [HealthFinding] in
             guard directory.state != .offline else {
@@ -157,8 +158,9 @@ extension DirectoryHealthData {
     ///   shorter retention would not help.
     private static let sufficientFreeBytes: Int64 = 10 << 30
 
-    /// True if less than `lowShare` of the disk is free, but the free space is still at least `sufficientFreeBytes`. In
-    /// that case, the disk check needs the total size of the node's logs to decide whether to report low free space.
+    /// True if the disk check needs the total size of the node's logs. That is the case if the free space is a small
+    /// share of the disk (below `lowShare`), but a large number of bytes (at least `sufficientFreeBytes`). The check
+    /// reports such a disk as nearly full only if the logs are larger than the free space.
     package var needsLogSize: Bool {
         bytes.map { $0.free >= Self.sufficientFreeBytes && $0.freeShare < Self.lowShare } ?? false
     }

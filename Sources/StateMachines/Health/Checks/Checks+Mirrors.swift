@@ -58,9 +58,9 @@ extension MirrorHealthData {
         ).about(partitions: failed.flatMap(\.partitions))
     }
 
-    /// Reports the topics that have failed over with missing records, because their logs had not reached the failover
-    /// offsets. The failover offsets (the cut) are a transactionally consistent set of offsets at which a failover ends
-    /// the mirrored logs.
+    /// Reports the topics that are missing records after a failover. A failover should end each mirrored log at an
+    /// offset that splits no transaction. In the reported topics, the mirror had not yet copied all records up to that
+    /// offset.
     private func incompleteFailoverFinding(_ progress: Progress) -> HealthFinding? {
         let incomplete = progress.topics.filter { $0.phase == .stopped && $0.failure != nil }
         guard !incomplete.isEmpty else { return nil }

@@ -11,8 +11,8 @@ extension ClusterHealthData {
             /// controller delays the election, because it first wants to compare the logs of the candidates (decision
             /// 0138).
             case logComparison
-            /// All candidates for a clean leader election are unavailable, but the partition has another replica that
-            /// is not a candidate. An unclean leader election could choose that replica.
+            /// All replicas that a clean leader election could choose are unavailable. The partition has at least one
+            /// other replica, which only an unclean leader election could choose.
             case hasOtherReplica
             case hasNoOtherReplica
         }

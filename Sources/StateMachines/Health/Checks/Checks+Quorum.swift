@@ -16,12 +16,14 @@ extension ClusterHealthData {
         }
     }
 
-    /// The voters that cannot help to commit a metadata record: absent voters, voters that stay behind the high
-    /// watermark, and a stalled quorum leader.
+    /// The voters that cannot help to commit a metadata record:
     ///
-    /// The quorum's offsets do not show that the leader's disk is stalled, because the other voters can commit records
-    /// even if the leader has not synced them. This property therefore detects a stalled leader from the health data
-    /// that the leader reports about itself.
+    /// - The voters that have stopped fetching or are unreachable (`absentVoters`).
+    /// - The voters that stay behind the high watermark.
+    /// - The quorum leader, if it reports that its disk or event loop is stalled.
+    ///
+    /// The quorum's offsets do not reveal a stalled disk on the leader, because the other voters can commit records
+    /// that the leader has not synced. Only the leader's own report reveals the stall.
     package var inactiveVoters: Set<BrokerID> {
         guard let active = activeQuorum else { return [] }
         let isLeaderStalled =
@@ -31,9 +33,10 @@ extension ClusterHealthData {
             .union(isLeaderStalled ? [active.leader] : [])
     }
 
-    /// The voters that are not registered as brokers. The health data of these voters must be requested separately. The
-    /// list includes the voters that have stopped fetching, because a voter's health data can show why the voter has
-    /// stopped.
+    /// The IDs of the dedicated controllers, which are the quorum voters that are not registered as brokers.
+    ///
+    /// The list is used to request health data from these controllers. It includes a controller that has stopped
+    /// fetching from the quorum leader, because that controller's health data can show why it has stopped.
     package var dedicatedControllers: [BrokerID] {
         (activeQuorum?.voters ?? []).map(\.id).filter { broker($0) == nil }
     }

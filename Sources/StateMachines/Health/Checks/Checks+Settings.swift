@@ -42,9 +42,10 @@ extension ClusterHealthData {
             guard let value = excessive.compactMap({ $0.replicaSettings[name] }).max() else {
                 return nil
             }
-            // Ordinary clients are blocked only by an excessive `default.replication.factor` or
-            // `offsets.topic.replication.factor`. The other replica settings matter only to a cluster that uses
-            // transactions or share groups.
+            // Report an error only if the setting blocks ordinary clients. If `default.replication.factor` exceeds the
+            // number of brokers, clients cannot create topics with the default replication factor. If
+            // `offsets.topic.replication.factor` exceeds that number, `__consumer_offsets` cannot be created. For all
+            // other settings, report only a note.
             let blocksClients =
                 name == "default.replication.factor"
                 || name == "offsets.topic.replication.factor" && !hasOffsetsTopic

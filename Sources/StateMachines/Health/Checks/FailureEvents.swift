@@ -13,18 +13,18 @@ package enum FailureEvents {
         case request
         case task
         case configuration
-        /// The log event does not count as a failure, because the given health check already reports the underlying
-        /// problem until that problem is resolved.
+        /// The logged event does not count as a failure, because the given health check reports the same problem for as
+        /// long as the problem lasts.
         case check(HealthCheck)
         /// The log event reports a fatal failure. The node's process exits after it has logged the event.
         case exit
     }
 
-    /// A request counts as failed if the node has not responded within this time. The value is shorter than the default
-    /// request timeout of clients, but longer than these normal delays:
+    /// A request counts as failed if the node has not responded within this time. The same limit applies to a group
+    /// member that waits for its partition assignment.
     ///
-    /// - The duration of a failover.
-    /// - The default interval at which a group coordinator recomputes a group's partition assignment.
+    /// The value is shorter than the default request timeout of clients. It is longer than the normal waits for a
+    /// failover, and for a group coordinator's next periodic computation of the assignment (with the default interval).
     package static let stallTime = Duration.seconds(20)
 
     private static let table: KeyValuePairs<Place, String> = [

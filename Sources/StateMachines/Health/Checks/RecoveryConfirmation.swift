@@ -10,9 +10,9 @@ package struct RecoveryConfirmation: Sendable {
     /// The brokers that are waiting for the operator to confirm the recovery of the metadata quorum. These brokers
     /// delete no records until then.
     package private(set) var examined: Set<BrokerID> = []
-    /// Descriptions of the committed records that the brokers in `examined` no longer serve, because the brokers have
-    /// removed these records from their partition logs. The list also has a warning for each broker that has not
-    /// finished reporting its removed records.
+    /// Messages for the operator about committed records that consumers can no longer read. The brokers that wait for
+    /// the operator's confirmation have moved these records out of their partition logs. If such a broker has not
+    /// finished listing its moved records, an additional message says so.
     package private(set) var unservedRecords: [String] = []
 
     package init(_ nodes: [NodeHealthData]) {

@@ -64,8 +64,9 @@ public struct HealthFinding: Hashable, Sendable {
 
     /// Creates a finding about a part of the cluster whose state is unknown, for example because a request timed out.
     ///
-    /// An unknown state does not show that anything has failed (docs/design/health.md). The finding is therefore never
-    /// an error, causes at most the verdict `unverified`, and omits every remedy that discards data.
+    /// An unknown state does not prove that anything has failed (docs/design/health.md). The finding is therefore only
+    /// a warning, and cannot make the overall health verdict worse than `unverified`. For the same reason, this
+    /// initializer drops the `remedies` that discard data.
     init(unverified check: HealthCheck, _ problem: String, reason: String, remedies: [Remedy]) {
         self.init(unverifiedID: check.rawValue, problem, reason: reason, remedies: remedies)
     }
@@ -169,8 +170,8 @@ public struct HealthFinding: Hashable, Sendable {
 }
 
 extension [HealthFinding] {
-    /// For a health check, the less severe checks whose findings can be the cause of that check's findings. For
-    /// example, a fenced broker is only a warning, but can cause a leaderless partition, which is an error.
+    /// Maps a severe problem to the less severe problems that can cause it. Each problem is identified by its health
+    /// check. For example, a leaderless partition (an error) can be caused by a fenced broker (a warning).
     private static let milderCauses: [HealthCheck: [HealthCheck]] = [
         .belowMinISR: [.fencedBroker, .underReplicated], .leaderless: [.fencedBroker],
     ]

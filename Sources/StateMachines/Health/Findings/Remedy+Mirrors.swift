@@ -41,9 +41,10 @@ extension Remedy {
             run: command(for: mirror, "--alter --mirror-config MIRROR_FILE"))
     }
 
-    /// Returns the remedy that fails a cluster mirror over to the destination cluster.
+    /// Returns the advice, for a health report, to start a failover from the mirror's source cluster to its destination
+    /// cluster.
     ///
-    /// - Parameter topics: The topics that fail over, or nil for all topics of the mirror.
+    /// - Parameter topics: The topics to include in the failover, or nil for all topics of the mirror.
     static func failOver(_ mirror: Identifier, topics: [Identifier]? = nil) -> Remedy {
         .discarding(
             "the source's records that were not copied, and its transactions after the newest cut",

@@ -42,8 +42,9 @@ package struct Failure: Hashable, Sendable {
     /// For a failed write, the log end offset of the partition. If this offset changes between two failures, other
     /// writes to the partition have succeeded in between.
     package var logEnd: Offset?
-    /// True if the failure can stop all producers or consumers. The value is false for an administrative request, and
-    /// for a single stalled request.
+    /// True if this kind of failure can mean an outage for producers or consumers. The value is false if an
+    /// administrative request has failed. It is also false if one request has stalled, because that does not show that
+    /// other requests are affected.
     package var affectsApplications = true
 
     package init(_ scope: Scope, _ name: String, origin: Origin, cause: String) {

@@ -22,10 +22,10 @@ package struct LogGrowth: Hashable, Sendable {
         let retention: (time: Duration?, bytes: Int64?)
         let segment: (age: Duration, bytes: Int64)
 
-        /// Creates the size limits of one log.
+        /// Creates the limits from a log's retention and segment settings.
         ///
-        /// - Parameter retention: The time limit and the size limit of the local log. Both are nil if retention deletes
-        ///   nothing.
+        /// - Parameter retention: The retention time and the retention size of the local log. Both are nil if the log
+        ///   keeps its records forever.
         package init(
             retention: (time: Duration?, bytes: Int64?), segment: (age: Duration, bytes: Int64)
         ) {

@@ -77,8 +77,8 @@ package struct NodeHealthData: Hashable, Sendable {
     /// started.
     package var scrapeAge: Duration?
     package var certificates: [Certificate] = []
-    /// The reason why connections to the broker's advertised address fail. The value is set only as long as no client
-    /// has reached the broker.
+    /// The reason why brokers cannot connect to this broker's advertised address, or nil. The value is always nil once
+    /// a client has reached this broker, because the address may work for clients even if it fails for brokers.
     package var advertisedAddressFailure: String?
     package var failingRequests: [FailingRequests] = []
     package var failingServices: [FailingService] = []
@@ -195,13 +195,15 @@ package struct FailingService: Hashable, Sendable {
 /// Examples of categories are lost records, corrupt records, and records that the node has removed from a partition log
 /// but still keeps on disk (*set-aside* records).
 package struct SetAsideSummary: Hashable, Sendable {
-    /// The category of the incidents that this summary counts:
+    /// The kind of data problem that this summary counts:
     ///
-    /// - `committed`, `possibly-committed`, `no-loss` or `lost`: Records were removed from a log or were lost. The
-    ///   value states the severity (see `SetAsideImpact`).
+    /// - `committed` or `possibly-committed`: The node removed records from a log, and these records were committed or
+    ///   may have been committed (see `SetAsideImpact`).
+    /// - `no-loss`: The node removed data that was empty, repaired or superseded.
+    /// - `lost`: Records were lost, and the node has no copy of them.
     /// - `missing` or `corrupt`: Records are damaged and have not been repaired yet.
-    /// - `unconfirmed`: The metadata quorum was recovered, and an operator has not confirmed the recovery yet. Until
-    ///   the confirmation, the broker deletes no records.
+    /// - `unconfirmed`: The metadata quorum was recovered. The broker deletes no records until an operator confirms the
+    ///   recovery.
     package let impact: String
     package let entries: Int
     package let bytes: Int64
@@ -228,18 +230,19 @@ package struct SetAsideSummary: Hashable, Sendable {
 
     var line: String { "\(impact)\t\(entries)\t\(bytes)\t\(examples)" }
 
-    /// The partitions that `examples` names. More partitions may be affected, because `examples` describes only the
-    /// oldest incidents in which records were lost, damaged or moved out of a log.
+    /// The partitions that the text `examples` mentions. The list can be incomplete, because `examples` describes only
+    /// the oldest of the incidents that this summary counts.
     var partitions: [TopicPartition] {
         examples.split(separator: ",").compactMap { example in
             example.split(separator: " ").first.flatMap { TopicPartition(parsing: String($0)) }
         }
     }
 
-    /// True if this summary reports that the broker is blocked from deleting records. The block starts with a recovery
-    /// of the metadata quorum, and lasts until an operator confirms the recovery (docs/design/quorum.md).
+    /// True if this line of the broker's health data reports that the broker is not allowed to delete records. After a
+    /// recovery of the metadata quorum, brokers delete no records until an operator confirms the recovery
+    /// (docs/design/quorum.md).
     ///
-    /// In such a summary, `entries` is the number of log directories that the broker has not yet searched for lost or
-    /// removed records.
+    /// If this value is true, `entries` counts log directories: the directories in which the broker has not finished
+    /// listing the records that it has moved out of its logs.
     var reportsDeletionHold: Bool { impact == "unconfirmed" }
 }

@@ -101,8 +101,8 @@ package struct QuorumHealthData: Sendable {
         voters.count { $0.id != leader && timeSinceFetch(of: $0) ?? .zero > Self.silenceMax }
     }
 
-    /// The voters that have not fetched recently. A voter is in this list even if an observer with the same node ID is
-    /// fetching.
+    /// The voters that have not fetched recently. The list includes a voter whose node now fetches only as an observer,
+    /// which happens after the node's metadata directory was replaced (KIP-853).
     package var absentVoters: [BrokerID] {
         guard leaderTime != nil else { return [] }
         return voters.filter { $0.id != leader && !isFetching($0) }.map(\.id)

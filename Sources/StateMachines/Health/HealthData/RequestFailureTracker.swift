@@ -9,9 +9,9 @@ package import Model
 package struct RequestFailureTracker: Sendable {
     /// The longest time between two failures that still count as one continuous series of failures.
     static let gapMax = Duration.seconds(10)
-    /// The longest time between two coordinator errors that still count as one continuous series of errors. The time is
-    /// short, so that the errors of two separate failovers do not count as one series. The time is still long enough
-    /// for an ongoing failure, because clients look for a coordinator about once a second.
+    /// Two coordinator errors belong to the same outage if they are at most this far apart. During an outage, errors
+    /// occur about once a second, because clients look for the coordinator that often. The limit is only slightly
+    /// longer, so that two separate coordinator failovers do not look like one long outage.
     static let coordinatorGapMax = Duration.seconds(3)
     /// How long a series of failures is still reported after its latest failure.
     static let reportedAgeMax = Duration.seconds(3)

@@ -13,17 +13,19 @@ package struct SustainedFailure: Hashable, Sendable {
     package var isOutage = false
 }
 
-/// The state machine that decides which of a node's failures have lasted long enough to be reported (decision 0518). It
-/// works for failures of any cause.
+/// Decides which of a node's failures have lasted long enough to be reported (decision 0518).
 ///
-/// Each failure has a component, such as one listener or one API. It also has an *origin*: the party that is probably
-/// at fault. Repeated failures with the same component and the same origin form a *streak*.
+/// The tracker groups repeated failures into *streaks*. Two failures belong to the same streak if they have both of
+/// these in common:
 ///
-/// The tracker reports a streak only if the component's failure rate during the streak reaches a threshold. The rate is
-/// the share of attempts, such as connections or requests, that fail. The threshold depends on the origin.
+/// - What has failed, such as one listener or one API.
+/// - Who is probably at fault: the node, the client, or unknown (`Failure.Origin`).
+///
+/// A streak is reported only if a large enough share of the attempts, such as connections or requests, has failed
+/// during the streak. The required share depends on who is probably at fault.
 package struct SustainedFailureTracker: Sendable {
-    /// How long a series of failures must last before it is reported. A normal failover takes less time. The series
-    /// must also have at least `countMin` failures.
+    /// The tracker reports a repeated failure only after the failure has persisted for this long and has occurred at
+    /// least `countMin` times. This duration is longer than a normal failover, so that a failover is not reported.
     static let durationMin = Duration.seconds(10)
     static let countMin = 3
     /// A listener, an API or a partition counts as failing almost completely if at least this share of the attempts
@@ -53,9 +55,8 @@ package struct SustainedFailureTracker: Sendable {
         var count = 0
         var hosts: Set<String> = []
         var share: RecentShare
-        /// The number of failed requests that `record` has seen, but `recordRequests` has not seen yet.
-        /// `recordRequests` receives a count of all requests, and subtracts this number to get the count of successful
-        /// requests.
+        /// The number of failed requests that `recordRequests(_:of:at:)` still has to subtract. That method receives
+        /// the total number of requests, and subtracts the failed requests to get the number of successful requests.
         var uncountedRequests = 0
     }
 

@@ -3,8 +3,8 @@ internal import Model
 /// The checklist that determines which requirements for production a cluster does not meet. The checklist performs no
 /// I/O.
 ///
-/// A requirement is met only if every node was observed to meet it. If any node violates the requirement, its state is
-/// `missing`. Otherwise, if a node could not be observed, its state is `unverified`.
+/// A requirement is met only if every node was observed to meet it. The requirement is `missing` if any node violates
+/// it. The requirement is `unverified` if no violation was found but some node could not be observed.
 package struct ProductionChecklist {
     /// The minimum number of replicas, and also the minimum number of racks. With this number, a cluster keeps
     /// accepting writes after one replica or one rack has failed.
@@ -49,8 +49,8 @@ package struct ProductionChecklist {
     private func evidence(for requirement: ProductionGap.Requirement) -> Evidence {
         switch requirement {
         case .encryption:
-            // Also examine the listeners in `controller.listener.names`. A broker's configs contain the security
-            // protocol of these listeners, so this check also covers the listeners of dedicated controllers.
+            // Check the controller listeners too, including the listeners of dedicated controllers. Each broker's
+            // configs list these listeners in `controller.listener.names`, and also state their security protocols.
             examineConfigs { configs in
                 ListenerSecurity.all(
                     listedIn: "listeners", "controller.listener.names", of: configs

@@ -32,10 +32,10 @@ public struct LogManifest: Hashable, Sendable {
             if Self.areOrdered(spans) { return }
         }
         dropBody()
-        // A manifest entry (span) stores only its end position, and starts where the previous entry ends. The older
-        // entries were just discarded, so the start of the first remaining entry is unknown. Mark that entry as
-        // unverified. Otherwise, the entry would be assumed to start at the beginning of its segment, which may be
-        // wrong.
+        // Mark the oldest remaining manifest entry as unverified, because its start position is now unknown. An entry
+        // stores only its end position, and starts where the previous entry ends. That previous entry was just
+        // discarded. Without the mark, the remaining entry would claim to start at the beginning of its segment, which
+        // may be wrong.
         if head.recentSpans[0].end.position > 0 { self.head.recentSpans[0].kind = .unverified }
     }
 
@@ -43,18 +43,19 @@ public struct LogManifest: Hashable, Sendable {
     /// order.
     public var spans: [LogSpan] { body[head.body.claimed] + head.recentSpans }
 
-    /// The position at which the last batch listed in the manifest's body ends, or nil if the body lists no batches.
-    /// The body is the part of the manifest file that lists the log's older batches.
+    /// The log position at which the batches listed in the manifest's body end, or nil if the body is empty. A manifest
+    /// file lists the log's older batches in its body, and the newer batches in its head.
     public var bodyEnd: LogPoint? { body[head.body.claimed].last?.end }
 
     /// Records in the manifest that the log is synced up to the end of `last`. This position can be lower than the
     /// previously recorded position.
     ///
-    /// The manifest lists the synced batches as spans, which are runs of consecutive batches. The file's body has the
-    /// older spans, and its fixed-size head has the newer spans. This method adds spans to the head. If the head is
-    /// full, the newest spans are left out until a rewrite of the body makes room in the head.
+    /// The manifest describes the synced batches as *spans*, which are runs of adjacent batches. The manifest file has
+    /// two parts: a body for the older spans, and a fixed-size head for the newer spans. This method puts the new spans
+    /// in the head. If they do not all fit, the newest spans stay unlisted until older spans are moved to the body.
     ///
-    /// - Parameter earlier: Returns the log's spans that end after the given point and before the end of `last`.
+    /// - Parameter earlier: A function that receives the position at which the body's spans end. It returns the log's
+    ///   spans between that position and `last`.
     public mutating func claim(upTo last: LogSpan, earlier: (_ after: LogPoint?) -> [LogSpan]) {
         removeBodySpans { !$0.end.precedes(last.end) }
         head.lastSyncedSegment = max(head.lastSyncedSegment, last.end.segment)
@@ -76,11 +77,12 @@ public struct LogManifest: Hashable, Sendable {
         head.body.claimed = claimed.lowerBound + count..<claimed.upperBound
     }
 
-    /// Removes spans from the end of the manifest's body for as long as `isRemoved` returns true. A span is a run of
-    /// record batches.
+    /// Removes spans from the end of the manifest's body for as long as `isRemoved` returns true. A span describes a
+    /// sequence of consecutive record batches, and the body is the part of the manifest that lists the log's older
+    /// spans.
     ///
-    /// The manifest has two parts: the body lists the log's older spans, and the head lists the newer spans. This
-    /// method updates only the body. Call `claim` afterwards to update the head.
+    /// The newer spans are listed in the manifest's head. This method leaves these newer spans unchanged, so the caller
+    /// must update them afterwards by calling `claim(upTo:earlier:)`.
     public mutating func removeBodySpans(where isRemoved: (LogSpan) -> Bool) {
         while let last = body[head.body.claimed].last, isRemoved(last) {
             head.body.claimed = head.body.claimed.dropLast()
@@ -96,10 +98,10 @@ public struct LogManifest: Hashable, Sendable {
         (body, head.body) = (spans, reference)
     }
 
-    /// Discards the manifest's body, which is the list of the log's older batches.
+    /// Discards the manifest's list of the log's older batches (the body).
     ///
-    /// The manifest's head lists the newer batches, and this method leaves that list unchanged. The caller must update
-    /// it afterwards with `claim(upTo:earlier:)`.
+    /// The manifest has a separate list of the newer batches (the head), which this method does not change. The caller
+    /// must then call `claim(upTo:earlier:)` to update the head.
     public mutating func dropBody() { replaceBody([], at: ManifestHead.BodyReference()) }
 
     /// Returns true if the positions and the offsets of the spans ascend.

@@ -6,8 +6,8 @@ public struct LogPoint: Hashable, Sendable {
     public var segment: Offset
     /// The byte position in the segment file.
     public var position: Int
-    /// The offset that follows the last record of the preceding batch. For the point at the start of a segment, the
-    /// value is the segment's base offset.
+    /// The log offset at this batch boundary. Between two batches, it is the last offset of the earlier batch plus one.
+    /// At the start of a segment, it is the segment's base offset.
     public var offset: Offset
 
     public init(segment: Offset, position: Int, offset: Offset) {

@@ -2,11 +2,11 @@ public import Model
 public import ProducerState
 public import Records
 
-/// A span, which is a run of record batches in one segment. A span starts where the previous span of its segment ends.
+/// A run of record batches in one segment, called a *span*. Each span starts where the previous span of the segment
+/// ends.
 ///
-/// The CRC of a batch covers neither the batch's base offset nor its leader epoch, and a transaction index has no
-/// checksum. The span therefore stores the values that are needed to verify the base offsets, the leader epochs and the
-/// transaction index entries.
+/// A span stores the values that are needed to detect corruption in data that has no checksum of its own: the batches'
+/// base offsets and leader epochs, which the batch CRC does not cover, and the entries of the transaction index.
 public struct LogSpan: Hashable, Sendable {
     public enum Kind: Hashable, Sendable {
         /// Batches of one leader epoch without an offset gap. The base offset of each batch can therefore be computed
@@ -80,10 +80,12 @@ public struct LocatedSpan: Hashable, Sendable {
         if case .sparse(let digest) = kind { digest } else { nil }
     }
 
-    /// Returns true if the offsets, the size and the leader epoch of `batch` fit this span (a sequence of adjacent
-    /// batches). This method does not verify the span's hash (`digest`).
+    /// Returns true if `batch` could be one of the adjacent batches that this span describes. The batch must lie within
+    /// the span's offsets and file positions. If the span has a leader epoch, the batch must also have that epoch and
+    /// start exactly at `point`. This method does not verify the span's hash (`digest`).
     ///
-    /// - Parameter point: The place in the log at which the batch starts. It must lie within this span.
+    /// - Parameter point: The batch's file position, and the offset that is expected there. The point must lie within
+    ///   this span.
     public func permits(_ batch: RecordBatchHeader, at point: LogPoint) -> Bool {
         guard batch.baseOffset >= point.offset, batch.nextOffset <= end.offset,
             point.position + batch.sizeInBytes <= end.position
@@ -176,14 +178,15 @@ public struct SegmentSpans: Hashable, Sendable {
         all.append(LogSpan(kind, end: point))
     }
 
-    /// Truncates this list of spans at `point`. A span describes a sequence of adjacent batches. Afterwards, the caller
-    /// must call `setAborted` to recompute each span's hash of its aborted transactions.
+    /// Removes everything after `point` from this list of spans. Each span describes a sequence of adjacent batches. If
+    /// `point` lies inside a span, that span is shortened.
     ///
-    /// If `point` lies inside a span, this method shortens that span. A span with offset gaps stores a digest, which is
-    /// the sum of its batches' hashes (`LogSpan.digest(of:)`). This method subtracts `removedDigest` from that digest.
+    /// Each span also stores a hash of its aborted transactions. The caller must call `setAborted` afterwards to update
+    /// these hashes.
     ///
-    /// - Parameter removedDigest: The sum of the hashes of the batches that are removed from the shortened span. If the
-    ///   value is nil and the span has a digest, the span becomes `unverified`.
+    /// - Parameter removedDigest: The sum of the hashes of the batches that are removed from the shortened span
+    ///   (`LogSpan.digest(of:)`). The value is needed only if that span has offset gaps, because such a span stores the
+    ///   sum of all its batches' hashes. If the value is needed but is nil, the span becomes `unverified`.
     public mutating func truncate(to point: LogPoint, removedDigest: UInt64?) {
         guard let span = span(at: point.position) else { return }
         all.removeSubrange(index(at: point.position)...)

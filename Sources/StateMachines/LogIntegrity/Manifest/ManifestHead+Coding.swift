@@ -92,11 +92,12 @@ extension ManifestHead.BodyReference {
         claimed = first..<end
     }
 
-    /// Encodes `spans` as the body of a log's manifest file. Each span describes a sequence of adjacent record batches.
+    /// Encodes the body of a log's manifest file. The body is a list of `spans`, and each span describes a sequence of
+    /// adjacent record batches.
     ///
-    /// - Returns: The encoded bytes, and a `BodyReference` with their checksum and the number of spans. The reference's
-    ///   range of valid spans (`claimed`) covers all spans. The caller must still set the reference's `position`, which
-    ///   locates the body in the file.
+    /// - Returns: The encoded body, and a reference to the body for the file's header. The reference holds the body's
+    ///   checksum, and marks all spans as valid. The caller must set the reference's `position` to the position of the
+    ///   body in the file.
     public static func encode(_ spans: [LogSpan]) -> (reference: Self, bytes: SharedBytes) {
         var writer = ByteWriter(capacity: spans.count * LogSpan.encodedSize)
         for span in spans { span.encode(to: &writer) }
@@ -107,8 +108,11 @@ extension ManifestHead.BodyReference {
         return (reference, bytes)
     }
 
-    /// Decodes the spans (runs of batches) from the bytes of the manifest body that this reference describes. Returns
-    /// nil if the body is damaged.
+    /// Decodes the body of a log's manifest file. The body is a list of spans, and each span describes a sequence of
+    /// adjacent record batches.
+    ///
+    /// Returns nil if the body is damaged, for example if it does not have the size and the checksum that are stored in
+    /// `self`.
     public func decode(_ body: SharedBytes) -> [LogSpan]? {
         guard spanCount > 0 else { return [] }
         guard body.count == bytes.count, body.crc32c(0..<body.count) == checksum else { return nil }

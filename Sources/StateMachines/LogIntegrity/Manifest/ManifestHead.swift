@@ -31,8 +31,9 @@ public struct ManifestHead: Hashable, Sendable {
     }
     /// The base offset of the newest segment that has been at least partly synced since the log's latest truncation.
     ///
-    /// `ManifestHead` has a fixed size, so it sometimes has no room to list the newest synced batches. `syncedPoint`
-    /// covers only the listed batches, and can then lie in an older segment than `lastSyncedSegment`.
+    /// This segment can be newer than the segment that contains `syncedPoint`. The reason is that `syncedPoint` is the
+    /// end of the last batch that `ManifestHead` lists, and this fixed-size header sometimes has no room to list the
+    /// newest synced batches.
     public var lastSyncedSegment = Offset.zero
     /// The earliest offset that consumers may read.
     public var startOffset = Offset.zero
@@ -47,17 +48,18 @@ public struct ManifestHead: Hashable, Sendable {
     /// tombstones or transaction markers, because the leader's compaction removed them before this replica could fetch
     /// them.
     public var needsRebuild = false
-    /// True if this log was rebuilt, which means that it was copied from the leader to replace the replica's previous
-    /// log. The broker must then keep the previous log's files for an operator instead of deleting them.
+    /// True if the replica copied this log from the leader to replace its old log. If the broker finds the files of the
+    /// old log on disk, it must keep them for an operator instead of deleting them.
     public var isRebuilt = false
-    /// The offset up to which log recovery accepts offset gaps in batches that the manifest does not list yet. The
-    /// value is zero if the log has had no gap.
+    /// The end offset of the latest batch that follows an offset gap, or zero if the log has had no gap. The log raises
+    /// this value before it writes such a batch.
     ///
-    /// Before the log writes a batch that follows a gap, it raises this value to the end offset of that batch.
-    /// Otherwise, recovery after a crash would mistake the gap for damage.
+    /// After a crash, the log can contain new batches that the manifest does not describe yet. Recovery accepts gaps
+    /// among these batches up to this offset. Without this value, recovery would mistake a valid gap for damage.
     public var gapEnd = Offset.zero
-    /// The offset below which the manifest's list of batches may be incomplete. Log recovery cannot verify the offset
-    /// gaps in that part of the log, so it accepts all of them as valid.
+    /// Below this offset, the log may contain batches that the manifest file does not describe. In that part of the
+    /// log, recovery cannot tell whether an offset gap is valid or is caused by lost records. Recovery treats all such
+    /// gaps as valid.
     public var unlistedEnd = Offset.zero
     /// The offset range in which a compaction or a repair has begun to replace segments. The manifest may still
     /// describe the old segments, so recovery does not compare the segments in this range with the manifest.
@@ -68,12 +70,13 @@ public struct ManifestHead: Hashable, Sendable {
     /// compaction or a lost segment has caused the gap. The value becomes nil once a comparison with another replica
     /// has shown that no records were lost.
     public var unconfirmedOffsets: Range<Offset>?
-    /// The log directory whose journal may have the only durable copy of the log's newest batches. The zero ID means
-    /// that the manifest names no journal for this log.
+    /// The ID of the log directory whose write-ahead journal this log uses. That journal may hold the only durable copy
+    /// of the log's newest batches. The value is `DirectoryID.zero` if the log does not depend on a journal.
     public var journalDirectory = DirectoryID.zero
     public var loss: ReplicaHealth.Loss?
-    /// The offsets that the log had when its topic was deleted. The value is set only while the broker retains the log
-    /// so that the topic can be undeleted.
+    /// The log start offset, high watermark and other offsets of the log at the time when its topic was deleted. The
+    /// broker keeps a deleted log for a while, so that an operator can undo the deletion. The value is nil for all
+    /// other logs.
     public var retained: DeletedLogState?
     public var body = BodyReference()
     /// The log's newest spans. A span describes a sequence of adjacent batches in a segment. This list is never empty.
@@ -91,17 +94,19 @@ public struct ManifestHead: Hashable, Sendable {
     /// The point in the log up to which the segment files are known to have been synced.
     public var syncedPoint: LogPoint { recentSpans[recentSpans.count - 1].end }
 
-    /// The position in the log from which journal replay may write batches to the segments. Replay must skip the
-    /// journal entries for earlier positions. A compaction or a repair may have replaced the segments there, so the
-    /// byte positions in those entries may no longer be valid.
+    /// The first point in the log at which journal replay is allowed to write batches to the segment files.
+    ///
+    /// Replay must skip the journal entries for batches before this point. A compaction or a repair may have replaced
+    /// the segments that held those batches, so the file positions in those entries may be outdated.
     public var replayStart: LogPoint {
         syncedPoint.segment < lastSyncedSegment ? LogPoint(startOf: lastSyncedSegment) : syncedPoint
     }
 }
 
-/// The offsets, such as the log start offset and the recovery point, that a log had when its topic was deleted. The
-/// checkpoint files no longer list a deleted log, so the log's manifest stores these offsets until the topic is
-/// undeleted.
+/// The offsets that a log had when its topic was deleted, such as the log start offset and the recovery point.
+///
+/// A deleted topic can be restored (undeleted), and its logs then need these offsets again. The checkpoint files do not
+/// list deleted logs, so each log stores the offsets in its manifest file.
 public struct DeletedLogState: Hashable, Sendable {
     public var logStartOffset = Offset.zero
     public var recoveryPoint = Offset.zero

@@ -8,11 +8,11 @@ public struct ReplicaHealth: Hashable, Sendable {
     public struct Loss: Hashable, Sendable {
         /// The highest log end offset that the log is known to have had before it lost records.
         public var provenEnd: Offset
-        /// The start of a range of records that are readable but may differ from the leader's records, or nil if the
-        /// log has no such range. The range ends at `provenEnd`.
+        /// The first offset of the unreliable records, or nil if the log has none. Unreliable records are readable, but
+        /// might differ from the leader's records. They extend from this offset to `provenEnd`.
         ///
-        /// State that was computed from these records may be wrong too. A follower keeps the records until it has
-        /// replaced its log with a copy of the leader's log.
+        /// Anything that the broker has computed from these records might be wrong too. A follower keeps the records
+        /// until it has replaced its log with a copy of the leader's log.
         public var unreliableOffset: Offset?
         /// True if the journal of the log directory was missing or corrupt. In that case, the log may have been longer
         /// than its last known end offset (`provenEnd`), so records above that offset may be lost too.
@@ -51,9 +51,11 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// The offset ranges of the lost segments and the corrupt batches that log recovery has found and left in place, in
     /// ascending order. Ranges below the log start offset are omitted.
     public var damagedRanges: [DamagedRange]
-    /// The corrupt offset ranges that the log scrubber, a background task, is checking or repairing. A range is added
-    /// when a read or the scrubber detects corruption. A range that log recovery has found (`damagedRanges`) is added
-    /// only when its repair begins. Ranges below the log start offset are omitted.
+    /// The corrupt offset ranges that the log scrubber, a background task, is checking or repairing. Ranges below the
+    /// log start offset are omitted. A range is added in two cases:
+    ///
+    /// - A read or the scrubber detects corruption in the range.
+    /// - Log recovery has listed the range in `damagedRanges`, and the repair of the range begins.
     public var corruptRanges: [CorruptRange]
     /// The offset gaps between segments that recovery could not verify because the log had no manifest, in ascending
     /// order. Each gap may be a lost segment. Only a comparison with another replica can show that no records were lost
@@ -86,9 +88,11 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// The damaged ranges whose segment files were lost.
     public var missingRanges: [DamagedRange] { damagedRanges.filter { $0.cause == .missing } }
 
-    /// The offset below which the log is intact, or nil if no damage is known or suspected. Below this offset, no
-    /// record is damaged, and no damage hides whether a transaction was committed or aborted. Compaction and uploads to
-    /// tiered storage must not pass this offset.
+    /// The offset below which the log is intact, or nil if no damage is known or suspected. Compaction and uploads to
+    /// tiered storage must stop at this offset.
+    ///
+    /// The value is normally the first offset with known or suspected damage. If the damage may have destroyed the
+    /// commit or abort marker of a transaction that began earlier, the value is that transaction's first offset.
     public var intactEnd: Offset? {
         let known = damagedRanges.map(\.firstUndecidedOffset) + corruptRanges.map(\.from)
         return (known + unconfirmedGaps.map(\.lowerBound)).min()
@@ -127,12 +131,12 @@ public struct ReplicaHealth: Hashable, Sendable {
 
     /// Returns the first damaged offset range at which a read from `offset` must stop.
     ///
-    /// - Parameter isReadCommitted: True for a `read_committed` consumer. A damaged range can hide the commit or abort
-    ///   marker of a transaction. For this consumer, the range is extended back to the first record of that
-    ///   transaction.
-    /// - Parameter stopsAtGaps: True to also treat an offset gap as damaged if a lost segment may have caused the gap
-    ///   (`unconfirmedGaps`). For a `read_committed` consumer, the range of such a gap is extended back to the start of
-    ///   the log.
+    /// - Parameter isReadCommitted: True for a `read_committed` consumer. If the damaged records might include a
+    ///   transaction's commit or abort marker, the outcome of that transaction is unknown. The consumer must stop
+    ///   before the transaction, so the returned range starts at the transaction's first record.
+    /// - Parameter stopsAtGaps: True if the read must also stop at an offset gap that might be a lost segment
+    ///   (`unconfirmedGaps`). If `isReadCommitted` is true too, the range that is returned for the gap starts at offset
+    ///   0.
     public func firstUnreadableRange(from offset: Offset, isReadCommitted: Bool, stopsAtGaps: Bool)
         -> CorruptRange?
     {

@@ -10,9 +10,9 @@ public struct EpochNeighbors: Sendable {
         /// The batch's leader epoch is corrupt. `original` is the presumed correct epoch: the epoch of the preceding
         /// batch, or else the epoch of the next batch.
         case corrupt(original: LeaderEpoch)
-        /// The batch was removed by an earlier truncation and has reappeared. A power failure can make truncated
-        /// batches reappear after newly appended batches. The evidence is that this batch and the next batch both have
-        /// a lower leader epoch than the preceding batch.
+        /// The batch is left over from before a truncation. If the log is truncated and new batches are appended, a
+        /// power failure can leave the old batches in the file behind the new batches. A batch gets this verdict if
+        /// both it and the next batch have a lower leader epoch than the preceding batch.
         case stale
     }
 
@@ -44,9 +44,9 @@ public struct EpochNeighbors: Sendable {
         guard epoch >= .none else { return corrupt }
         guard let next, next != epoch else { return .plausible }
         if next > epoch {
-            // The next batch has a higher leader epoch. Either a new epoch begins with the next batch, or this batch's
-            // epoch is corrupt. Without a preceding batch, only the leader epoch checkpoint can distinguish these
-            // cases.
+            // The next batch has a higher leader epoch. Normally, this means that a new epoch begins with the next
+            // batch. But if the preceding batch was not read, corruption may have lowered this batch's epoch unnoticed.
+            // Assume such corruption if the leader epoch checkpoint says that this batch has the next batch's epoch.
             return previous == nil && checkpointed == next ? corrupt : .plausible
         }
         // The next batch has a lower leader epoch than this batch, but epochs never decrease. Corruption has therefore

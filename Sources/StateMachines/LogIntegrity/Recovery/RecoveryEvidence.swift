@@ -29,8 +29,8 @@ public struct RecoveryEvidence: Sendable {
         case endAtAnyDamage
     }
 
-    /// The manifest, or nil if the log has no valid manifest. Recovery then *adopts* the segments: it accepts their
-    /// offset gaps, and builds a new manifest from the files.
+    /// The log's manifest, or nil if the log has no valid manifest. Without a manifest, recovery builds a new manifest
+    /// from the segment files, and does not treat offset gaps in these files as damage.
     public var manifest: LogManifest?
     /// The segment files in ascending order.
     public var files: [SegmentFile]
@@ -40,16 +40,17 @@ public struct RecoveryEvidence: Sendable {
     public var recoveryPoint = Offset.zero
     /// The earliest offset that consumers may read.
     public var startOffset = Offset.zero
-    /// The highest log end offset that is known to have been durable, according to a source other than the manifest and
-    /// the checkpoint files. The log directory's journal is such a source.
+    /// An offset below which all records of the log were durable before the log was opened. The offset comes from the
+    /// log directory's write-ahead journal, so it does not depend on the log's manifest file or on the checkpoint
+    /// files.
     public var durableEnd = Offset.zero
     /// The offset below which the log may have lost acknowledged records, according to the log directory's journal.
     ///
     /// - Nil means that the journal shows no loss.
     /// - Zero means that records may be lost, but that their offsets are unknown.
     public var lostEnd: Offset?
-    /// The log directories whose journals the broker has replayed during its current startup, or nil if the broker
-    /// opens the log after the startup has finished.
+    /// The log directories whose journals the broker has replayed during its current startup. Nil if the log that is
+    /// being recovered is opened after startup.
     public var replayedJournals: Set<DirectoryID>?
     /// True if this broker once wrote a manifest for the log, but the log no longer has a valid manifest. The value is
     /// false if Apache Kafka has used the log after the manifest was written.
@@ -69,15 +70,17 @@ public struct SegmentExamination: Hashable, Sendable {
     public let fileSize: Int?
     /// The base offset of the next segment, or nil for the last segment.
     public let nextSegment: Offset?
-    /// The batches that the segment must contain according to the log's manifest file, as a list of ranges. If the
-    /// manifest expects no batches in the segment, the list consists of one empty range.
+    /// The batches that the segment must contain, according to the log's manifest file. Each element (`LogSpan`)
+    /// describes a run of consecutive batches. If the manifest lists no batches for the segment, there is a single
+    /// element that covers no batches.
     public let claims: SegmentSpans
     /// True if recovery can accept the segment without reading its batches.
     public let isTrusted: Bool
     /// The offset from which recovery must read and verify the segment's batches.
     public let scanStart: Offset
-    /// The offset up to which log recovery accepts offset gaps that the log's manifest file does not confirm. Recovery
-    /// accepts such a gap only if the batch after the gap ends at or below this offset.
+    /// The limit for offset gaps among batches that the log's manifest file does not describe, such as batches written
+    /// just before a crash. Log recovery accepts such a gap as valid only if the batch after the gap ends at or below
+    /// this offset.
     public let gapEnd: Offset
     /// The offset below which all batches of the log are known to have been synced to disk. Batches at higher offsets
     /// may exist only in the page cache. Recovery writes these batches again, with the same bytes at the same file
@@ -104,8 +107,8 @@ public struct SegmentScan: Hashable, Sendable {
     public var end: LogPoint
     /// The corrupt ranges whose offsets are known, in ascending order.
     public var damage: [SegmentDamage]
-    /// Whether the invalid bytes after `end` may be a torn write or must be corruption. The value is nil if the file
-    /// ends at `end`.
+    /// The classification of the invalid bytes after `end`: either a possible torn write, or certain corruption. The
+    /// value is nil if the file has no bytes after `end`.
     public var remainder: Remainder?
 
     public init(end: LogPoint, damage: [SegmentDamage] = [], remainder: Remainder? = nil) {

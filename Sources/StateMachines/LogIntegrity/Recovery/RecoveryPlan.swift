@@ -12,9 +12,9 @@ public struct RecoveryPlan: Hashable, Sendable {
     public var missing: [Range<Offset>] = []
     /// The corrupt ranges that stay in the log until they are repaired, in ascending order.
     public var damage: [SegmentDamage] = []
-    /// The offset range that covers all unverified gaps between segments. A gap is unverified if no manifest shows that
-    /// the gap is valid. Only a comparison with another replica can show whether compaction has left these gaps, or
-    /// whether segments were lost.
+    /// The offset range that covers all unexplained gaps between segments, or nil if there are none. A gap can result
+    /// from compaction or from a lost segment file. Normally the log's manifest file shows the cause. For these gaps it
+    /// does not, so the broker must compare the log with another replica.
     public var unconfirmedOffsets: Range<Offset>?
     /// The evidence that records are missing at the end of the log, or nil if the log has every record that the replica
     /// may have acknowledged.
@@ -54,8 +54,9 @@ public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
     /// The log begins with old segments that the manifest no longer lists. These segments still exist because their
     /// deletion was interrupted.
     case leftoverAdopted
-    /// The log may have been truncated after its recovery point was checkpointed. Recovery therefore ignores the
-    /// checkpointed recovery point. It uses the manifest's synced offset instead, which is lower.
+    /// Recovery has ignored the checkpointed recovery point, because the log might have been truncated after that
+    /// checkpoint. Recovery has instead used a lower offset: the offset up to which the manifest file says that the log
+    /// was synced.
     case recoveryPointIgnored
     case cleanShutdownTrusted
     /// The log has batches that were written after the manifest was last updated, and recovery keeps these batches.

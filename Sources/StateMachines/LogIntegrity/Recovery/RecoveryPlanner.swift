@@ -54,10 +54,12 @@ public struct RecoveryPlanner: Sendable {
         evidence.wasCleanShutdown && head.map { $0.syncedPoint.offset <= recoveryPoint } != false
     }
 
-    /// True if recovery must treat all missing bytes in the middle of the log as damage. Normally such bytes can be
-    /// harmless, because a power failure can discard writes that were never synced. The value is true for a metadata
-    /// log that has no manifest file. The manifest records which bytes were synced, so without it recovery cannot tell
-    /// the two cases apart.
+    /// True if recovery must treat every range of missing bytes in the middle of the log as damage. This applies to a
+    /// metadata log that has no manifest file.
+    ///
+    /// Missing bytes are harmless if they were never synced, because a power failure can discard unsynced writes.
+    /// However, only the manifest file records which bytes were synced. Without that file, recovery must assume that
+    /// the missing bytes were synced.
     private var distrustsHoles: Bool { head == nil && evidence.policy == .endAtAnyDamage }
 
     private func examineSegments() -> [SegmentExamination] {
@@ -67,9 +69,9 @@ public struct RecoveryPlanner: Sendable {
         if let end = head?.syncedPoint, end == LogPoint(startOf: end.segment),
             !files.contains(where: { $0.base == end.segment })
         {
-            // The manifest has limited space, so the log can have later segments that the manifest does not list. If
-            // later segments exist, an interrupted compaction may have merged the empty segment into an earlier
-            // segment. Do not add the empty segment if it was merged.
+            // Exception: do not add the empty segment if an interrupted compaction has merged it into an earlier
+            // segment. A merge is possible only if later segment files exist. Such files can exist although the
+            // manifest file lists the empty segment last, because the manifest file has limited space.
             let index = files.count { $0.base < end.segment }
             let wasMerged = index < files.count && head?.swapRange?.contains(end.segment) == true
             if !wasMerged { files.insert((end.segment, nil), at: index) }
@@ -114,16 +116,16 @@ public struct RecoveryPlanner: Sendable {
 
     // MARK: Planning
 
-    /// Checks whether the log loader must remove leftover segments before it calls `plan`.
+    /// Checks whether the log loader must remove leftover segments. The loader calls this method before `plan`.
     ///
-    /// A leftover segment is an old segment that was deleted and is no longer in the manifest, but has reappeared after
-    /// a crash. It can be truncated or damaged, because it may never have been synced. If any leftover segment is
-    /// truncated or damaged, the loader must remove all leftover segments.
+    /// A leftover segment is a deleted segment whose file has reappeared after a crash. The log's manifest no longer
+    /// lists the segment. The file can be truncated or damaged, because it might never have been synced. If any
+    /// leftover segment is truncated or damaged, the loader must remove all leftover segments.
     ///
-    /// Call this method only if the part of the manifest that lists the older segments (the manifest body) is valid.
+    /// Call this method only if the manifest's list of older segments (the manifest body) is valid.
     ///
     /// - Parameter scans: The result of scanning each segment, in the same order as `examinations`.
-    /// - Returns: The offset below which the log loader must remove all segments, or nil if it need not remove any.
+    /// - Returns: The offset below which the loader must remove all segments, or nil if there is nothing to remove.
     public func endOfIncompleteLeftovers(_ scans: [SegmentScan]) -> Offset? {
         let end = firstClaimedSegment
         guard let head, head.isTiered || end <= head.startOffset,
@@ -164,8 +166,8 @@ public struct RecoveryPlanner: Sendable {
         return plan
     }
 
-    /// Returns the reason why recovery must not execute `plan`, or nil if the plan removes no record that may have been
-    /// acknowledged. This check is for a log that is the only replica of its partition.
+    /// Checks whether recovery can safely execute `plan` on a log that is the only replica of its partition. If the
+    /// plan could lose acknowledged records, returns the reason for rejecting the plan. Otherwise, returns nil.
     ///
     /// - Parameter scans: The scan result of each segment, in the same order as `examinations`.
     /// - Parameter hasValidBatch: Returns true if a segment's file has a batch with a valid CRC at or after the given
@@ -195,10 +197,12 @@ public struct RecoveryPlanner: Sendable {
     /// the other replicas.
     private func doubts(about plan: RecoveryPlan) -> [RecoveryBranch] {
         guard let head else {
-            // The log has no manifest file, so recovery takes the log start offset from the checkpoint file. After an
-            // unclean shutdown, that offset may be outdated, and cannot show whether records are missing. Suspect data
-            // loss if the manifest was lost, and either the shutdown was unclean or recovery could not confirm some
-            // offsets.
+            // The log has no manifest file. That is suspicious only if the log once had a manifest, and at least one of
+            // these conditions holds:
+            //
+            // - The shutdown was unclean. The log start offset in the checkpoint file may then be outdated, so it
+            //   cannot show whether records are missing.
+            // - There is an offset gap between segments, which a lost segment file may have caused.
             let isSuspect = !evidence.wasCleanShutdown || plan.unconfirmedOffsets != nil
             return evidence.isManifestLost && isSuspect ? [.manifestLost] : []
         }
@@ -224,20 +228,20 @@ public struct RecoveryPlanner: Sendable {
     private func planStart(before first: SegmentExamination, _ plan: inout RecoveryPlan) {
         let start = min(claimedRanges.first?.lowerBound ?? first.baseOffset, first.baseOffset)
         guard let lost = firstLostOffset(in: start..<first.baseOffset) else {
-            // If the manifest is lost, a gap between the checkpointed log start offset and the first segment has two
-            // possible causes. Either segments were lost, or the checkpoint is outdated, because Apache Kafka does not
-            // checkpoint a log start offset that equals the base offset of the first segment.
+            // Without the manifest file, recovery cannot tell whether segments are missing. If the first segment starts
+            // above the checkpointed log start offset, record the gap as a possible loss. The gap may also be harmless:
+            // Apache Kafka can delete old segments without checkpointing the new log start offset.
             if evidence.isManifestLost, evidence.startOffset < first.baseOffset {
                 plan.addUnconfirmed(evidence.startOffset..<first.baseOffset)
             }
             return
         }
         if first.fileSize == nil || evidence.policy == .endAtAnyDamage {
-            // Records are missing at the start of the log. There are two cases:
+            // Records are missing at the start of the log. If no segment file is left, truncate the log at the first
+            // lost offset.
             //
-            // - All segment files are missing. Truncate the log at the first lost offset.
-            // - The log is a metadata log, and only its first segments are missing. Do nothing, because Raft itself
-            //   detects a gap between the metadata snapshot and the log.
+            // If segment files are left, this branch is reached only for the Raft metadata log. Leave that log
+            // unchanged, because Raft itself detects a gap between the metadata snapshot and the log.
             if first.fileSize == nil {
                 truncate(at: LogPoint(startOf: lost), .missingRangeCut, &plan)
             }
@@ -269,9 +273,9 @@ public struct RecoveryPlanner: Sendable {
         }
         let gap = scan.end.offset..<next
         if let lost = lostOffset(in: gap, after: scan) {
-            // Offsets are missing before the next segment. The log is known to have been synced only up to `provenEnd`.
-            // If the next segment starts above `provenEnd`, the missing offsets may be unsynced writes that a power
-            // failure has lost. In that case, truncate the log before the gap.
+            // Records are missing between this segment and the next segment. The log is known to have been synced up to
+            // the offset `provenEnd`. If the gap extends beyond that offset, a power failure may have lost unsynced
+            // writes, so truncate the log at the start of the gap.
             guard next <= provenEnd else {
                 truncate(at: scan.end, isCorrupt ? .corruptionCut : .holeCut, &plan)
                 return isCorrupt || distrustsHoles
@@ -284,9 +288,10 @@ public struct RecoveryPlanner: Sendable {
             plan.branches.insert(.missingRangeKept)
         } else if !gap.isEmpty {
             plan.branches.insert(.segmentGapAccepted)
-            // The manifest normally shows whether an offset gap between two segments is expected. If the manifest's
-            // list of older segments is damaged, the gap may instead be a lost segment. Mark the gap as unconfirmed, so
-            // that the broker later checks whether another replica has records at these offsets.
+            // The log's manifest file lists the segments, and so normally shows whether a segment was lost in this
+            // offset gap. However, the manifest may be missing, or damage may have removed its entries for these
+            // offsets. In that case, mark the gap as unconfirmed. The broker later checks whether another replica has
+            // records in the gap.
             let isListed = head != nil && gap.lowerBound >= firstClaimedSegment
             if !isListed, next > evidence.startOffset { plan.addUnconfirmed(gap) }
         }
@@ -321,8 +326,8 @@ public struct RecoveryPlanner: Sendable {
         if let lost = firstLostOffset(in: gap) { return lost }
         let isComplete = claims[scan.end.segment]?.last?.end == scan.end
         if scan.remainder != nil, !isComplete { return gap.lowerBound }
-        // In the metadata log, an offset gap means that records were lost, unless the gap lies before the first segment
-        // that the manifest lists. Such a gap results from a crash during the deletion of old segments.
+        // In the metadata log, a gap before the first segment that the manifest lists is harmless. It results from a
+        // crash during the deletion of old segments. Any later gap means that records were lost.
         if evidence.policy == .endAtAnyDamage {
             return gap.upperBound <= firstClaimedSegment ? nil : gap.lowerBound
         }

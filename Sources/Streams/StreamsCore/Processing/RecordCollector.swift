@@ -7,9 +7,9 @@ package struct InputRecord: Hashable, Sendable {
     package var timestamp: Int64
     package var key: [UInt8]?
     package var value: [UInt8]?
-    // This file must import `RecordHeader` with `public import`. A `package import` would stop the compiler from
-    // specializing this module's generic code (docs/design/streams.md). Without `@usableFromInline`, the compiler would
-    // warn that the import does not need to be public.
+    // `@usableFromInline` prevents a compiler warning that the `public import` of `RecordHeader` does not need to be
+    // public. The import must stay public, because a `package import` would stop the compiler from specializing this
+    // module's generic code (docs/design/streams.md).
     @usableFromInline package var headers: [RecordHeader]
 
     package init(

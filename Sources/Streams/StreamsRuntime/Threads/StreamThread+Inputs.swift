@@ -5,8 +5,8 @@ internal import StreamsCore
 
 /// Handles changes of a stream thread's input topics, such as new partitions or a recreated topic.
 ///
-/// The input partitions and their topic IDs are fixed while a task is open. When they change, the thread commits the
-/// task and opens it again (docs/design/streams.md).
+/// An open task always reads the same partitions, with the same topic IDs. To apply a change, the thread commits the
+/// task's progress, closes the task and opens it again (docs/design/streams.md).
 extension StreamThread {
     /// The longest time between two commits of a thread that reads topics which the group's topology lacks.
     private static let offsetRenewalInterval = Duration.seconds(600)

@@ -42,8 +42,8 @@ package struct DeclaredResources: Sendable {
 
     var isEmpty: Bool { declarations.topics.isEmpty && declarations.users.isEmpty }
 
-    /// Applies the resource files without deleting anything, and prints the changes to standard error. Throws if a
-    /// change is risky and would need the user's confirmation.
+    /// Creates or updates the topics and users that the resource files declare, and prints the changes to standard
+    /// error. This method deletes nothing. It throws if a change is risky enough to need the user's confirmation.
     package func apply(to client: ClientConfiguration, runtime: ClientRuntime)
         async throws(ToolFailure)
     {

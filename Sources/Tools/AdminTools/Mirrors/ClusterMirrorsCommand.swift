@@ -62,9 +62,10 @@ package enum ClusterMirrorsCommand: Tool {
     /// The default time limit of a command. A planned failover (`--switch`) waits for the source cluster's open
     /// transactions, so the limit must be long enough for such a transaction to time out.
     private static let defaultTimeoutMs: Int64 = 120_000
-    /// The minimum timeout of each request during a planned failover (`--switch`). A user may choose a low
-    /// `--timeout-ms` to limit how long the source cluster's producers are blocked. Without this minimum, the request
-    /// that cancels the failover after that time could time out too.
+    /// The minimum timeout of each request during a planned failover (`--switch`).
+    ///
+    /// A planned failover blocks the source cluster's producers, so a user may choose a low `--timeout-ms`. When that
+    /// timeout expires, a request must cancel the failover. This minimum gives that request enough time to complete.
     private static let switchRequestTimeoutMin = Duration.seconds(60)
 
     package static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure)

@@ -158,9 +158,10 @@ struct MirrorOperation {
         return reportFailures(of: topics)
     }
 
-    /// Cancels an unfinished planned switch to the destination cluster by resuming the topics that are still switching.
-    /// The brokers then make the source's topics writable again. Returns the failure to report, or nil if no topic was
-    /// still switching.
+    /// Cancels an unfinished planned failover (`--switch`). The topics that have not failed over yet return to normal
+    /// mirroring, and the brokers make these topics writable again in the source cluster.
+    ///
+    /// - Returns: The error to show to the user, or nil if there was nothing to cancel.
     private func cancelSwitch(of names: [Identifier]) async -> ToolFailure? {
         do {
             let mirror = try await describe()?.mirrors.first

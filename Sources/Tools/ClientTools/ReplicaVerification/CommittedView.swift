@@ -52,8 +52,8 @@ struct CommittedView {
         }
     }
 
-    /// Compares this replica's view with the view `other` of another replica. Returns the latest values of keys and the
-    /// open transactions that this view has and `other` lacks.
+    /// Returns what a `read_committed` consumer would see on this replica, but not on the replica `other`. Each result
+    /// is either the latest record of a key or an open transaction.
     func mismatches(with other: CommittedView) -> [Mismatch] {
         let offsets = values.offsets(missingFrom: other.values)
         let transactions = openTransactions.filter { other.openTransactions[$0] != $1 }

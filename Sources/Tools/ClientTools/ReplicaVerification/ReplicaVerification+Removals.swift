@@ -5,10 +5,11 @@ internal import Platform
 internal import Records
 internal import ToolKit
 
-/// The checks that no replica serves records which the other replicas have deleted or aborted (decision 0350).
+/// These checks detect a replica that still serves records which the other replicas have deleted or aborted (decision
+/// 0350).
 ///
-/// A deletion or a compaction that is in progress also makes the replicas differ. Each check therefore reports only a
-/// difference that a second pass finds again.
+/// Healthy replicas also differ for a short time, while a deletion or a compaction is in progress. Each check therefore
+/// compares the replicas a second time, and reports a difference only if it is still there.
 extension ReplicaVerification {
     /// The maximum number of record keys that the tool holds in memory for one replica. If a log has more keys, the
     /// tool reads the log in several passes.
@@ -96,9 +97,11 @@ extension ReplicaVerification {
                     throw ReadFailure(replica: replica, cause: cause)
                 }
             }
-            // If `view` holds too many keys and open transactions, return nil so that the caller splits the range of
-            // key hashes. Do not split a range that is already very small. In that case, `view` may be large because of
-            // open transactions, and a smaller range would not reduce their number.
+            // Limit the memory that is used for the keys and open transactions read so far (`view`). If there are too
+            // many, return nil. The caller then splits the range of key hashes, and reads each part separately.
+            //
+            // Splitting reduces only the number of keys, not the number of open transactions. To keep the splitting
+            // from going on forever, ignore the limit once the range is very small.
             if view.count > Self.keysMax, hashes.upperBound - hashes.lowerBound > 1 << 48 {
                 return nil
             }

@@ -19,11 +19,14 @@ struct ForeignSegments {
     let client: ClientConfiguration
     let host: ToolContext
 
-    /// Makes this cluster ignore segments that the bucket's previous owner has uploaded, by marking them as `foreign`
-    /// in the remote log metadata. The previous owner must already be fenced.
+    /// Marks remote segments of the cluster that previously owned the bucket as `foreign` in the remote log metadata,
+    /// so that this cluster ignores them. Call this method only after the previous owner has been fenced off from the
+    /// bucket.
     ///
-    /// The method considers only the segments that the metadata does not list yet. It marks such a segment if a leader
-    /// in this cluster could wrongly assume that the segment is a copy of the leader's local records.
+    /// A segment is marked if both of these conditions hold:
+    ///
+    /// - The remote log metadata does not list the segment yet.
+    /// - A partition leader in this cluster could mistake the segment for an upload of its own records.
     func record() async throws(ToolFailure) {
         let topics = try await requireSuccess(await admin.listTopics())
         guard topics.contains(where: { $0.name == RemoteLogMetadataTopic.name }) else { return }
@@ -64,9 +67,9 @@ struct ForeignSegments {
                     + "\(topic.name), and run the command again when the partition is available.")
         }
         // `unknown` holds the segments that are in the bucket but not in this cluster's remote log metadata. Select the
-        // segments that this cluster could mistake for uploads of its own local records. A segment cannot be mistaken
-        // if it ends before the local log starts, or if its last leader epoch is older than the local log's first
-        // epoch.
+        // segments that could overlap the local log, because this cluster could later mistake them for its own uploads.
+        // A segment cannot overlap the local log if its last offset or its last leader epoch precedes the start of the
+        // local log.
         let foreign = unknown.filter {
             $0.endOffset >= localStart.offset && $0.lastEpoch >= localStart.leaderEpoch
                 && boundary?.excludes($0, of: number, localStart: localStart.offset) != true

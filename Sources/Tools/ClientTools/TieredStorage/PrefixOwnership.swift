@@ -86,12 +86,12 @@ struct PrefixOwnership {
         var owner = BucketOwner(
             clusterID: try await requireSuccess(await admin.describeCluster()).clusterID)
         owner.token = token
-        // The random `token` proves that this cluster owns the bucket. Add the token to the cluster config before
-        // writing it to the bucket, so that the brokers recognize the token when they find it there. Each broker later
-        // adds its own address to the ownership record in the bucket.
+        // An object in the bucket names the cluster that owns the key prefix. The brokers recognize their own cluster
+        // by comparing the random token in that object with the tokens in the cluster config. Add the new token to the
+        // config first, so that the brokers already know the token when they read the object.
         try await change(.append(BucketOwner.tokensConfigName, token))
-        // The former owner may still have a write to the bucket in flight. That write can restore the former ownership,
-        // so retry the takeover if necessary.
+        // The cluster that owned the key prefix until now may be renewing its ownership at this moment. Its write can
+        // arrive late and overwrite this cluster's ownership record. If that happens, repeat the takeover.
         for attempt in 1...Self.attemptsMax {
             try await write(owner)
             try await foreignSegments.record()

@@ -46,19 +46,20 @@ struct SegmentUndeletion {
         }
     }
 
-    /// The maximum number of segments that `segmentsWithMarkers` examines when it looks for the next segment. There can
-    /// be several candidates, because different leaders can upload segments with overlapping offsets.
+    /// The maximum number of candidates that `segmentsWithMarkers` examines to find the segment that follows a given
+    /// remote segment. There can be several candidates, because different leaders can upload segments with overlapping
+    /// offsets.
     private static let overlappingSegmentsMax = 8
 
     let bucket: Bucket
     let entropy: any RandomSource
 
-    /// Finds the segments that are needed to complete the transactions that are still open at the end of the deleted
-    /// segment `last`.
+    /// Finds the later segments that must be restored together with the deleted segment `last`. Transactions can still
+    /// be open at the end of `last`, and their commit or abort markers are then in later segments.
     ///
-    /// - Parameter listed: The segments of the same partition that are not deleted, in ascending order.
-    /// - Returns: All segments after `last`, up to the segment in which the last of these transactions commits or
-    ///   aborts. Nil if the bucket lacks a needed segment.
+    /// - Parameter listed: The partition's segments that are not deleted, in ascending order.
+    /// - Returns: The segments after `last`, up to and including the segment with the last of these markers. Nil if the
+    ///   bucket lacks a needed segment.
     func segmentsWithMarkers(after last: StoredTopic.Segment, among listed: [ListedSegment])
         async throws(ToolFailure) -> [StoredTopic.Segment]?
     {

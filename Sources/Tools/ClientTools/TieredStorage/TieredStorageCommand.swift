@@ -126,14 +126,15 @@ package enum TieredStorageCommand: Tool {
         }
 
         /// Reads the manifests of `segments` from the bucket, and returns the segments of the topics that the user has
-        /// selected. Conflicting segments are left out of the result. Two segments conflict if they have different
-        /// records at the same offset and leader epoch.
+        /// selected.
+        ///
+        /// Two segments conflict if they have different records at the same offset and leader epoch. This method drops
+        /// conflicting segments from the result, except for the segments that `catalog` lists.
         ///
         /// - Parameters:
-        ///   - areDeleted: Selects which segments are checked for conflicts: the segments that are marked as deleted
-        ///     (true), or the other segments (false).
-        ///   - catalog: The remote log metadata. A segment that this metadata lists stays in the result despite a
-        ///     conflict.
+        ///   - areDeleted: If true, only the segments that are marked as deleted are checked for conflicts. If false,
+        ///     only the unmarked segments are checked.
+        ///   - catalog: The cluster's remote log metadata.
         private func readSelectedTopics(
             of segments: [ListedSegment], areDeleted: Bool = false,
             catalog: RemoteLogCatalog = RemoteLogCatalog()
@@ -208,8 +209,8 @@ package enum TieredStorageCommand: Tool {
             return isComplete
         }
 
-        /// Recreates the selected topics from their segments in the bucket. Returns false, and recreates nothing, if a
-        /// topic has a problem such as damaged segments or segments from two clusters.
+        /// Recreates the selected topics from their segments in the bucket. If any of these topics has a problem, such
+        /// as damaged segments, this method recreates none of the topics and returns false.
         func attach() async throws(ToolFailure) -> Bool {
             var stored = try await readSelectedTopics(of: listBucket().segments)
             for index in stored.indices {

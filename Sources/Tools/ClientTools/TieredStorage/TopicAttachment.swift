@@ -31,8 +31,8 @@ struct TopicAttachment {
     private(set) var partitions: [(number: Int32, offsets: Range<Offset>)] = []
     /// One message for each range of offsets that is missing between two remote segments.
     private(set) var gaps: [String] = []
-    /// The lowest partition count for the attached topic. It covers every partition that has objects in the bucket,
-    /// even if the partition has no intact segment.
+    /// The minimum number of partitions with which the topic is recreated. The number is high enough to include every
+    /// partition that has objects in the bucket, even a partition whose segments are all unusable.
     var partitionCountMin: Int32 = 1
     private let lastEpoch: LeaderEpoch
 

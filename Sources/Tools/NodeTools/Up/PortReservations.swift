@@ -2,10 +2,11 @@ internal import ClientRuntime
 internal import Ports
 internal import ToolKit
 
-/// The ports of a `martlet up` cluster, which stay bound for as long as the cluster runs.
+/// The placeholder sockets that reserve the ports of a `martlet up` cluster, so that each node keeps its ports across a
+/// restart.
 ///
-/// Connections to a reserved port are refused, but a node can still bind the port. The kernel does not assign the port
-/// to another socket, not even while the node is down. A node therefore keeps its ports across a restart.
+/// While a placeholder is bound to a port, the kernel does not choose that port for other sockets. The placeholder
+/// accepts no connections, and it lets the node bind its own socket to the same port.
 final class PortReservations {
     private let runtime: ClientRuntime
     private var listeners: [any Listener] = []

@@ -85,8 +85,8 @@ struct AcceptLossCommand {
         host.output.line("Martlet can start, but Apache Kafka cannot start yet. \(problem)")
     }
 
-    /// Verifies the partition's whole log, and accepts the loss of its missing and corrupt records by replacing the
-    /// damaged ranges. Returns the offsets of these ranges.
+    /// Verifies the partition's whole log, and permanently gives up the records that are missing or corrupt, so that
+    /// the log no longer counts as damaged. Returns the offset ranges of the lost records.
     private func acceptLoss(of partition: TopicPartition, in directory: LogDirectory)
         throws(LogError) -> [Range<Offset>]
     {

@@ -2,8 +2,8 @@ package import ClientRuntime
 package import Model
 internal import Platform
 
-/// A reader of the records in fixed offset ranges, by default only of the committed records. It ignores the records
-/// that are appended later.
+/// A reader that reads a fixed offset range from each partition, and ignores the records that are appended later. By
+/// default, it returns only committed records.
 package final class BoundedReader {
     /// Records, and the offsets at which reading continues after them.
     package struct Batch {

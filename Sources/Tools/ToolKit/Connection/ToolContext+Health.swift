@@ -72,8 +72,9 @@ extension ToolContext {
         do {
             try await diagnosticAdmin(configuration, arguments).close()
         } catch {
-            // Ignore the admin client's connection error if the concurrent inspection of the cluster has succeeded. The
-            // inspection waits longer for a slow server than the admin client does.
+            // The admin client has failed to connect. The health data may still arrive, because `inspector` runs
+            // concurrently and waits longer for a slow server. Throw the connection error only if `inspector` fails
+            // too.
             guard case .snapshot(let snapshot) = await inspected else { throw error }
             return snapshot
         }

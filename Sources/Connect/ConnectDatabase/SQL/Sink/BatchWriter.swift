@@ -14,11 +14,11 @@ struct BatchWriter {
     private let records: [SinkRecord]
     private let writer: TableWriter
     private let reporter: (any ErrantRecordReporter)?
-    /// For each table and statement kind, the index in `records` of the last record that passed a trial write. A trial
-    /// write is a write that is always rolled back.
+    /// For each table and statement kind, the index in `records` of the last record that the table accepted in a trial
+    /// write. A trial write is always rolled back.
     ///
-    /// When a table rejects a record, the writer uses trial writes to check that the table still accepts other records.
-    /// The writer first tries the record at this index.
+    /// After a table rejects a record, the writer tries later records until the table accepts one, which proves that
+    /// the table works. After the next rejection, the writer resumes that search at this index instead of repeating it.
     private var controlIndexes: [TableWriter.Target: Int] = [:]
 
     init(_ records: [SinkRecord], writer: TableWriter, reporter: (any ErrantRecordReporter)?) {
@@ -65,9 +65,9 @@ struct BatchWriter {
                     index, ConnectError(.failed, message(for: cause, at: index), remedy: remedy)
                 )
             }
-            // The table has just accepted a later record in a trial write, which `hasControlRecord` rolled back. So the
-            // table works now, and the record at `index` is probably invalid. Retry that record once before skipping
-            // it, because someone may have fixed the table between the rejection and the trial write.
+            // Retry the rejected record once before skipping it. `hasControlRecord` has just shown that the table works
+            // now, by writing a later record and rolling that write back. However, the table may have been broken at
+            // the time of the rejection, and someone may have fixed it since.
             guard let repeated = try rejection(of: index..<index + 1) else { return nil }
             cause = repeated
             try checkMayBelongToRecord(cause, at: index)
@@ -128,8 +128,8 @@ extension SQLError {
         // These SQLSTATEs mean that a trigger has raised an error, a subquery has returned several rows, or a sequence
         // is exhausted.
         case "P0001", "45000", "21000", "2200H": return false
-        // SQLSTATE 54000 means "program limit exceeded". PostgreSQL uses it for oversized values, but also for a full
-        // table and an imminent transaction ID wraparound, which the record has not caused.
+        // SQLSTATE 54000 means "program limit exceeded". Blame the record only if a value is too large. PostgreSQL also
+        // uses this code for a full table and for an imminent transaction ID wraparound.
         case "54000": return mentions("index row", "row is too big", "too long")
         case "23514": return !mentions("no partition of relation")
         // MariaDB's error 167 means that an AUTO_INCREMENT column is exhausted.

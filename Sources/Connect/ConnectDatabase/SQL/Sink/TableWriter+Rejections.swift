@@ -33,9 +33,12 @@ extension TableWriter {
         }
     }
 
-    /// Returns true if the table, rather than the record's values, may have caused the database to reject the record.
-    /// Possible causes are a trigger, a column that the table lacks, and a required column that the record lacks. Such
-    /// a table may reject every record.
+    /// Returns true if the database may have rejected the record because of the table's definition, and not because of
+    /// the record's values. In that case, the database may reject all other records too. The possible causes are:
+    ///
+    /// - The table has a trigger.
+    /// - The record has a field for which the table has no column.
+    /// - The table has a required column for which the record has no field.
     func mayBeCausedByTable(_ cause: any Error, of record: SinkRecord) throws -> Bool {
         guard let (change, fields) = validChange(for: record) else { return false }
         // Read the catalog again, because the table may have changed since the sink prepared its statements.

@@ -15,9 +15,13 @@ enum SchemaCompatibility: String, CaseIterable {
     func project(_ data: SchemaAndValue, to target: Schema?) -> SchemaAndValue? {
         guard self != .never, let source = data.schema, let target, source.name == target.name
         else { return nil }
-        // FORWARD converts values to an older schema, and the other modes convert values to a newer schema. If the two
-        // schemas have different version numbers, the numbers show which schema is older. Otherwise, dropping a field
-        // counts as a conversion to an older schema, so only FORWARD is allowed to drop fields.
+        // FORWARD allows only conversions to an older schema, and the other modes allow only conversions to a newer
+        // schema. The direction of a conversion is determined as follows:
+        //
+        // - If the schemas have different version numbers, the lower number is the older schema. A conversion in the
+        //   allowed direction can drop fields.
+        // - Without such numbers, a schema that lacks a field is assumed to be the older schema. So only FORWARD can
+        //   drop fields.
         var dropsFields = self == .forward
         if let version = source.version, let targetVersion = target.version,
             version != targetVersion
@@ -84,8 +88,11 @@ enum SchemaCompatibility: String, CaseIterable {
         return converted.count == entries.count ? .map(converted) : nil
     }
 
-    /// Returns the value to use for a field of the target schema that a record lacks. The value is the field's default
-    /// or a Connect null. Returns nil if the field is required and has no default.
+    /// Returns the value to fill in when a record lacks a field of the target schema. `schema` is the schema of that
+    /// field.
+    ///
+    /// The result is the field's default value. For an optional field without a default, the result is a `Value` that
+    /// represents null. For a required field without a default, no valid value exists, and the result is nil.
     private static func absentValue(of schema: Schema) -> Value? {
         schema.isOptional || !schema.defaultValue.isNull ? Value?.some(schema.defaultValue) : nil
     }

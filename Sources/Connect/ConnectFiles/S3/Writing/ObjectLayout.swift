@@ -124,8 +124,12 @@ struct ObjectLayout {
         let repeated =
             record.origin.topic.utf8.count + directoryDelimiter.utf8.count
             + fileDelimiter.utf8.count
-        // Reserve space for the numbers in an object key: 10 digits each for the partition number and the generation
-        // number, 16 digits for the optional record fingerprint, and at least 19 digits for the offset.
+        // Reserve space for the numbers that `objectKey` can put in a key:
+        //
+        // - 10 digits for the partition number.
+        // - At least 19 digits for the offset.
+        // - 10 digits for the generation, which increases whenever the partition reuses its offsets.
+        // - 16 digits for the suffix that is added if another object already has the same key.
         let numbers = 36 + 2 * fileDelimiter.utf8.count + max(offsetWidth, 19)
         let length =
             root.utf8.count + 2 * repeated + directory.utf8.count + numbers
@@ -146,11 +150,13 @@ struct ObjectLayout {
             + ["_rotations", connector, partition.description].joined(separator: directoryDelimiter)
     }
 
-    /// Returns the key of the small S3 object in which the sink records its progress in `partition`. The object
-    /// identifies the latest Kafka record that may have reached the bucket. If the partition now has a different record
-    /// at that offset, the offsets have been reused, for example by a recreated topic (see `PartitionGeneration`).
+    /// Returns the key of a small S3 object that identifies the last record of `partition` that the sink has written,
+    /// or has possibly written, to the bucket. The sink uses this object to detect that Kafka has reused offsets, for
+    /// example after the topic was recreated. In that case, the partition has a different record at the same offset
+    /// (see `PartitionGeneration`).
     ///
-    /// The key omits the connector's name, so that a new connector that replaces this connector finds the same object.
+    /// The key does not contain the connector's name, so that a connector that replaces this connector finds the same
+    /// object.
     func generationKey(of partition: SinkPartition) -> String {
         root
             + ["_rotations", "_latest", partition.description].joined(separator: directoryDelimiter)

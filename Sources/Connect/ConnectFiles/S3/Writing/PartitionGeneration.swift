@@ -18,10 +18,12 @@ struct PartitionGeneration {
     private let client: SinkBucket
     private var latest: (offset: Int64, fingerprint: UInt64)?
 
-    /// Reads the partition's state from the S3 object `key`. The state consists of the generation number (`number`),
-    /// and the offset and fingerprint of the latest record that the sink has stored.
+    /// Reads the sink's state for one partition from the S3 object `key`. The state has two parts:
     ///
-    /// A missing object means that the sink has not stored any record of the partition yet.
+    /// - The counter `number`, which increases whenever the partition reuses offsets for different records.
+    /// - The offset and the fingerprint of the latest record that the sink has stored.
+    ///
+    /// If the object does not exist, the sink has not stored any record of the partition yet.
     init(key: String, client: SinkBucket) throws(ConnectError) {
         (self.key, self.client) = (key, client)
         guard let object = try client.perform({ s3 throws(ObjectStoreError) in try s3.object(key) })
@@ -42,9 +44,9 @@ struct PartitionGeneration {
         (number, latest) = (Int(stored), (offset, fingerprint))
     }
 
-    /// Returns true if the partition now uses old offsets for different records, for example because the topic was
-    /// recreated. In that case, this method also increments `number`, so that new S3 objects get different keys than
-    /// the existing objects.
+    /// Checks whether the Kafka partition has reused offsets for new records, for example because the topic was
+    /// recreated. If so, this method increments the generation `number` and returns true. The number is part of the S3
+    /// keys, so the new objects do not overwrite the existing objects.
     ///
     /// Call this method with the first record that the task receives after it has started or has rewound to an earlier
     /// offset.
@@ -62,8 +64,9 @@ struct PartitionGeneration {
         return true
     }
 
-    /// Stores in S3 the offset and the fingerprint (a hash) of the last record that the sink is about to write. Call
-    /// this method before the S3 objects with the new records become visible.
+    /// Stores in S3 the offset and the fingerprint (a hash) of the last record that the sink is about to write. After a
+    /// restart, `resume` uses these values to detect whether the partition has reused its offsets. Call this method
+    /// before the S3 objects with the new records become visible.
     mutating func store(offset: Int64, fingerprint: UInt64) throws(ConnectError) {
         guard offset > latest?.offset ?? -1 else { return }
         try client.putObject(key, SharedBytes(utf8: "\(number) \(offset) \(fingerprint)\n"))

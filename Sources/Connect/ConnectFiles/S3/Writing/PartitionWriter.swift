@@ -53,10 +53,11 @@ final class PartitionWriter {
         /// Adds a record to the count that the sink compares with `flush.size`. `schema` is the schema with which the
         /// sink writes the record.
         ///
-        /// A schema change affects which records count. For example:
-        /// - After records with the schemas A, A, B, only the last record counts. The count starts again at a new
-        ///   schema, so that the S3 objects for B can reach `flush.size` records.
-        /// - After records with the schemas A, A, B, A, all four records count, because an earlier schema has returned.
+        /// A schema change adjusts the count:
+        /// - A schema that is new to this batch restarts the count, so that its S3 objects can reach `flush.size`
+        ///   records. After records with the schemas A, A, B, the count is 1.
+        /// - A return to an earlier schema undoes the restart, so all records of the batch count again. After A, A, B,
+        ///   A, the count is 4.
         func count(_ record: SinkRecord, storedWith schema: Schema?) {
             let isLatest = schemas.last == .some(record.record.value.schema)
             if !isLatest, schemas.contains(schema) {
@@ -210,8 +211,8 @@ final class PartitionWriter {
         var result = record
         result.source.record.value = value
         do { result.value = try layout.encode(result.source.record) } catch {
-            // The output format may reject the converted value although it accepted the original value. In that case,
-            // return nil, so that the record is written with its original schema.
+            // Encoding can fail for the value that was converted to the batch's latest schema, even though it succeeded
+            // for the original value. Return nil in that case, so that the record is written with its original schema.
             guard error.kind == .data else { throw error }
             return nil
         }

@@ -10,8 +10,8 @@ final class JSONLayout {
     let fields: [(prefix: SharedBytes, layout: JSONLayout)]
     let key: JSONLayout?
     let element: JSONLayout?
-    /// A cache for `hasFields(of:)`. The value is the most recent schema object that was found to have the same fields
-    /// as `schema` without being the same object.
+    /// The last schema that `hasFields(of:)` has compared with `schema` and found to have the same fields. If the
+    /// method is called with that schema object again, it skips the comparison.
     private var latestMatch: Schema?
 
     init(_ schema: Schema, envelope: [UInt8] = []) {

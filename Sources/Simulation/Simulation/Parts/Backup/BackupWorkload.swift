@@ -241,9 +241,9 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
         for (node, snapshot) in zip(cluster.nodes, snapshots) { node.restoreDisk(from: snapshot) }
         bank.acknowledged = acknowledged
         bank.start()
-        // The nodes have just been restored from older disk snapshots, so their logs may be shorter than the backup.
-        // Sometimes pause the backup, so that the logs can grow beyond the backed-up offsets before the backup reads
-        // them again.
+        // The nodes have just been reset to older disk snapshots, so their logs may have lost records that the backup
+        // has already copied. In some runs, pause the backup while new records reuse the lost offsets. The backup then
+        // has to detect the loss although the logs are no longer shorter than its copy.
         let (isPaused, isKilled) = (cluster.randomInt(0...3) > 0, cluster.randomInt(0...1) == 0)
         if isPaused { for backup in backups { backup.pause() } }
         healAndWait()

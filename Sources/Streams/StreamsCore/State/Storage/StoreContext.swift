@@ -8,8 +8,9 @@ package struct RecordContext: Sendable {
     package var partition: Int32
     package var offset: Int64
     package var timestamp: Int64
-    // `@usableFromInline` forces the import of the module that defines `RecordHeader` to stay public. Without a public
-    // import, the Swift compiler would not specialize this module's generic code (docs/design/streams.md).
+    // Because of `@usableFromInline`, this file must import `Serialization`, which defines `RecordHeader`, with `public
+    // import`. That is intended. A `package import` would stop the Swift compiler from specializing this module's
+    // generic code (docs/design/streams.md).
     @usableFromInline package var headers: [RecordHeader]
 
     package init(

@@ -68,9 +68,9 @@ struct ClusterObserver {
                 cluster.topics[topic]?.replicaCounts[index] = move.target.count
             }
         } catch .rejected(.clusterAuthorizationFailed, _) {
-            // The client is not authorized to list reassignments. Keep the uncorrected replica counts, which include
-            // both the old and the new replicas of a partition that is being reassigned. A count that is too high does
-            // no harm, because this client is not authorized to change a replication factor either.
+            // The client is not authorized to list reassignments, so the replica count of a partition that is being
+            // reassigned stays too high. The wrong count cannot lead to a wrong change, because this client is not
+            // authorized to change a replication factor either.
         } catch {
             throw ToolFailure(error)
         }

@@ -64,8 +64,8 @@ extension ResourceChange {
             1 + (topic.partitions?.value ?? Self.assumedPartitions) + topic.configs.count
         case .alterConfigs(_, let edits): edits.count
         case .createAcl, .deleteAcl: 1
-        // These changes must all run in one batch, because their reassignments share the brokers' replication throttle.
-        // Return a size of 0, so that the limit `batchRecordsMax` never splits the batch.
+        // Count these changes as 0 metadata records, so that `batchRecordsMax` never splits them into several batches.
+        // They must run in one batch, because their reassignments share the brokers' replication throttle.
         case .removeThrottle, .changeReplicationFactor: 0
         case .addPartitions, .deleteTopic, .setPassword, .deleteCredentials, .alterQuotas: nil
         }

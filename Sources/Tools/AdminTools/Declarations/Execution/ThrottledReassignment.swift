@@ -43,9 +43,12 @@ struct ThrottledReassignment {
         if let rejection { throw rejection }
     }
 
-    /// Waits for the reassignments that an interrupted run of `martlet apply` has started, and then removes their
-    /// replication throttle. The `removeThrottle` entries of `changes` name the topics and brokers. During the wait,
-    /// the brokers use the throttle rate of the current run.
+    /// Finishes the reassignments of an earlier run of `martlet apply` that was interrupted. The method sets the
+    /// replication throttle to the rate of the current run, waits until the reassignments are complete, and then
+    /// removes the throttle.
+    ///
+    /// - Parameter changes: The planned changes. Their `removeThrottle` entries name the topics and brokers that are
+    ///   still throttled.
     func resume(_ changes: [ResourceChange]) async throws(ClientError) {
         var (topics, brokers) = (Set<Identifier>(), Set<BrokerID>())
         for case .removeThrottle(let topic, let marked) in changes {

@@ -17,9 +17,10 @@ struct ObservedCluster: Sendable {
         /// The replication factor, or nil if the partitions have different numbers of replicas.
         var replicationFactor: Int? { Set(replicaCounts).count == 1 ? replicaCounts.first : nil }
 
-        /// The names of the configs that keep this topic read-only because of a planned failover to a cluster that
-        /// mirrors the topic. The list is empty if there is no such failover. `martlet apply` never changes these
-        /// configs.
+        /// The names of the configs that a planned failover has set to make this topic read-only. Such a failover moves
+        /// the topic's clients to another cluster. The list is empty if no failover has made the topic read-only.
+        ///
+        /// `martlet apply` never changes these configs.
         var fenceKeys: [String] {
             SwitchFence { effectiveConfigs[$0] } == nil ? [] : SwitchFence.configNames
         }

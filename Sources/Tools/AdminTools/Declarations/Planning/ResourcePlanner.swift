@@ -166,8 +166,9 @@ extension ResourcePlanner {
         }
     }
 
-    /// The maximum length in bytes of a topic's list of throttled replicas. A config value has at most 32,767 bytes.
-    /// The remaining bytes are reserved for the entries that name the throttled brokers (`ThrottleMark`).
+    /// The maximum length in bytes of a topic's list of throttled replicas. The list is stored in a config value, which
+    /// can hold 32,767 bytes. This limit is lower to leave room for the marker entries (`ThrottleMark`) that `martlet
+    /// apply` adds to the list to recognize its own throttles.
     private static let throttleListBytesMax = 30_000
 
     private mutating func addReassignment(

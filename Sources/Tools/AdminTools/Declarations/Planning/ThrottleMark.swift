@@ -10,11 +10,12 @@ enum ThrottleMark {
     static let listKeys = [ReassignmentThrottler.leaders, ReassignmentThrottler.followers]
     private static let prefix = "\(Int32.max):"
 
-    /// Returns the entries to add to a topic's list of throttled replicas, to record that `martlet apply` has throttled
-    /// `brokers`.
+    /// Returns marker entries for a topic's list of throttled replicas. The entries record that `martlet apply` has
+    /// throttled `brokers`.
     ///
-    /// Each entry has the form `partition:broker`, with the impossible partition number `Int32.max`. A final entry with
-    /// an impossible broker ID marks the topic as throttled even if `brokers` is empty.
+    /// There is one `partition:broker` entry for each broker. The partition number is always `Int32.max`, so the
+    /// entries match no real replica. The result ends with an extra entry whose broker ID is also `Int32.max`, so that
+    /// the topic is marked even if `brokers` is empty.
     static func entries(for brokers: [BrokerID]) -> String {
         (brokers.map(\.rawValue) + [Int32.max]).map { "\(prefix)\($0)" }.joined(separator: ",")
     }
