@@ -200,9 +200,8 @@ public protocol Flusher: AnyObject, Sendable {
     ///
     /// Normally, this is the start time of the oldest running fsync.
     ///
-    /// The fsyncs can also be waiting for a closure that was passed to `perform`. In that case, the value is the time
-    /// at which the closure started. If the closure has completed fsyncs of its own, the value is the time of the
-    /// latest completion.
+    /// The flusher also runs other blocking tasks (see `perform`), and the pending fsyncs can be queued behind such a
+    /// task. The value is then the time at which the task started, or at which it last completed an fsync of its own.
     var busySince: Instant? { get }
 
     /// Adds `count`, which may be negative, to the number of files whose sync has been postponed. The broker can

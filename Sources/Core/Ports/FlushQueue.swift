@@ -46,10 +46,10 @@ public struct FlushQueue: Sendable {
     /// fsyncs (`SyncBatch`) are running, the value comes from the group that has gone longest without progress.
     public var busySince: Instant? { running.filter(\.isSyncing).map(\.lastProgress).min() }
 
-    /// The time at which this queue last made progress, or nil if no sync request is pending.
+    /// The time since which the pending sync requests have made no progress, or nil if no sync request is pending.
     ///
-    /// A sync request can also be stuck behind other blocking work that was added with `add(work:)`. This property
-    /// covers that case, whereas `busySince` covers only running fsyncs.
+    /// If an fsync is running, the value equals `busySince`. Unlike `busySince`, this property also has a value while
+    /// sync requests wait behind other blocking work (see `add(work:)`).
     public var blockedSince: Instant? {
         busySince ?? (requests.isEmpty ? nil : running.first?.lastProgress)
     }

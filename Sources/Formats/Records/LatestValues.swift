@@ -13,9 +13,8 @@ package struct LatestValues: Sendable {
     /// The latest record that an open transaction has written for a key.
     private struct UncommittedRecord {
         let offset: Offset
-        /// The effect that the commit of the transaction has on this record's key. If true, `LatestValues` stores
-        /// `offset` as the position of the key's latest value. If false, `LatestValues` forgets the key. For example,
-        /// this property is false for a tombstone.
+        /// True if `LatestValues` must remember this record as its key's latest value when the transaction commits.
+        /// False if `LatestValues` must forget the key at that point, for example because this record is a tombstone.
         let isTrackedValue: Bool
     }
 
@@ -54,8 +53,8 @@ package struct LatestValues: Sendable {
     /// Adds the next record of the log, which must not be a control record. When the record is committed, its offset is
     /// stored as the latest offset of its key.
     ///
-    /// A tombstone instead removes the key's stored offset. The tombstone's own offset is not stored, because replicas
-    /// remove tombstones at different times, and that difference must not count as a mismatch.
+    /// A tombstone only removes the key's stored offset. Replicas remove tombstones at different times, so a comparison
+    /// of two replicas must not expect both replicas to have the tombstone.
     ///
     /// - Parameter record: The record. A record without a key is ignored.
     /// - Parameter producer: The producer whose transaction contains the record, or nil if the record is already

@@ -24,11 +24,11 @@ public final class LinuxFile: PageCachedFile {
     /// Whether the file tracks which byte ranges were read from disk and have not been verified yet.
     private let isWatched = Atomic<Bool>(false)
     private let unchecked = Mutex(UnverifiedRanges())
-    /// The byte ranges that were already in the file when this process opened it, and that have not been checked for
-    /// corruption yet. `markVerified` removes a range after the check.
+    /// The byte ranges that existed before this process opened the file, and that have not been checked for corruption
+    /// yet. `markVerified` removes a range after the check.
     ///
-    /// `unchecked` also holds unverified ranges. The difference is that closing the file evicts the ranges in
-    /// `unchecked` from the page cache, but does not evict the ranges in this property.
+    /// These ranges stay in the page cache when the file is closed. They are therefore stored separately from the
+    /// unverified ranges in `unchecked`, which are evicted from the page cache at that time.
     private let inherited = Mutex(UnverifiedRanges())
     /// True if the file has byte ranges that have not been checked for corruption yet. The properties `unchecked` and
     /// `inherited` store these ranges, each behind a lock. While this flag is false, the zero-copy send path can skip

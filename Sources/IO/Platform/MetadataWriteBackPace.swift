@@ -23,8 +23,8 @@ struct MetadataWriteBackPace {
     /// Counts `count` more fsyncs of files and directories. Returns true if the caller should now call `syncfs` to
     /// write the file system's dirty metadata to disk.
     ///
-    /// After a result of true, this method returns false until the caller calls `portionEnded`. The caller must
-    /// therefore call `portionEnded` even if it decides to skip `syncfs`.
+    /// After a result of true, the caller must report the end of the `syncfs` call with `portionEnded`, even if it
+    /// skips `syncfs`. Until then, this method returns false.
     mutating func recordSyncs(_ count: Int, busyLogs: Int, now: Instant) -> Bool {
         syncCount += count
         guard busyLogs >= Self.busyLogsMin, syncCount >= Self.syncsPerPortion, now >= pauseEnd

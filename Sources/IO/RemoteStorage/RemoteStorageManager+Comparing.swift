@@ -68,12 +68,12 @@ extension RemoteStorageManager {
                         isOtherIndexed: isFirstIndexed || isSecondIndexed, offset: offset))
             }
         }
-        // Compare the pairs that include an indexed segment first. If an unindexed segment conflicts with an indexed
-        // segment, another cluster has uploaded the unindexed segment, and `compare` skips all later pairs that contain
-        // it.
+        // Start with the pairs in which one segment is already in the remote log metadata (`isOtherIndexed`). If such a
+        // pair conflicts, its second segment comes from another cluster. `compare` then skips all later pairs that
+        // contain this foreign segment.
         //
-        // In the opposite order, the other cluster's segment could first conflict with a valid unindexed segment, and
-        // both segments would be rejected.
+        // In the opposite order, the foreign segment could first conflict with a valid segment that is not in the
+        // metadata yet. Both segments would then be rejected.
         let ordered = overlaps.filter(\.isOtherIndexed) + overlaps.filter { !$0.isOtherIndexed }
         compare(ordered[...], foreign: [], after: [], completion: completion)
     }

@@ -61,12 +61,11 @@ package struct RecoveredMetadata {
                 records.append(.registerBroker(broker))
             case .partition(let partition):
                 var recovered = try recover(partition, in: image, lostBrokers)
-                // Make `survivor`, the node on which the quorum is being recovered, the partition's last known leader
-                // in place of a former voter.
+                // If the partition's last known leader was a voter of the failed quorum, replace it with `survivor`,
+                // the node on which the quorum is being recovered.
                 //
-                // The controller elects the last known leader as a last resort, when no replica is known to have a
-                // complete log. A voter of the failed quorum would be a bad choice, because it might have lost its
-                // whole disk.
+                // When no replica is known to have a complete log, the controller elects the last known leader. A voter
+                // of the failed quorum would be a bad choice, because it might have lost its whole disk.
                 if let last = recovered.lastKnownElr?.first, formerVoters.contains(BrokerID(last)),
                     partition.replicas.contains(survivor.rawValue), !lostBrokers.contains(survivor),
                     recovered.eligibleLeaderReplicas?.contains(last) == true,
@@ -122,8 +121,8 @@ package struct RecoveredMetadata {
         // Handle a partition that has lost its last leader and all members of its ISR and ELR. If only one replica is
         // left, make that replica the next leader.
         //
-        // The replica is outside the stored ISR, but it may still have all records. Its removal from the ISR (for
-        // example in a controlled shutdown) may be a metadata change that was stored but never committed.
+        // That replica may have all records, although the recovered metadata lists it outside the ISR. The recovered
+        // metadata can include uncommitted changes, so the replica's removal from the ISR may never have taken effect.
         var onlyCopy: Int32?
         if surviving.isEmpty, isLastLeaderLost, let topic = image.topic(TopicID(stored.topicID)) {
             unavailablePartitions.append(TopicPartition(topic.name, stored.partitionID))

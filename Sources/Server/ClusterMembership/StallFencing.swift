@@ -28,11 +28,11 @@ enum StallFencing: Equatable {
         }
     }
 
-    /// Records that the controller has shown that it can still commit metadata.
+    /// Records that the controller has committed the test record that this broker requested.
     ///
-    /// Before a broker with stalled storage asks to be fenced, it asks the controller to commit a metadata record as a
-    /// test. If the controller's disks were stalled too, the broker would be fenced only after the stall had ended,
-    /// which would prolong the outage. Call this method when the test has succeeded.
+    /// A broker with stalled storage requests this test before it asks to be fenced. The test shows that the
+    /// controller's disks are not stalled too. A stalled controller could fence the broker only after the stall had
+    /// ended, and such late fencing would prolong the outage.
     ///
     /// - Returns: True if the caller must now check again whether the broker's storage is stalled.
     mutating func commitConfirmed() -> Bool {

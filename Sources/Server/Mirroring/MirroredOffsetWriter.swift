@@ -123,13 +123,14 @@ final class MirroredOffsetWriter {
             if let current {
                 let offset = current.offset.rawValue
                 if offset == wanted.offset, current.metadata == wanted.metadata { continue }
-                // Do not overwrite the committed offset of an active group if all of the following hold:
-                // - The offset is above the offset that was copied from the source cluster.
-                // - The offset is not beyond the point at which the failover truncates the log.
-                // - The offset is above `sharedEndOffset`, the point at which the two clusters' logs diverged.
+                // Keep the group's current offset if the group has members and has made its own progress in this
+                // cluster. That is the case if the current offset meets all of these conditions:
+                // - It is above the offset that was copied from the source cluster.
+                // - It is at or below the offset at which the failover truncates the log.
+                // - It is above `sharedEndOffset`, the offset at which the two clusters' logs diverged.
                 //
-                // The last condition matters after a failback, which removes the records that only this cluster had. An
-                // older commit could make the application skip input whose output the failback has removed.
+                // The last condition excludes commits from before a failback. A failback removes the records that only
+                // this cluster had. With such a commit, the application could skip input whose output was removed.
                 let cut = state.partitions[Int(wanted.index)]
                 let isOwnProgress = offset > max(wanted.offset, cut.sharedEndOffset)
                 if hasMembers, isOwnProgress, offset <= cut.endOffset { continue }
@@ -151,11 +152,11 @@ final class MirroredOffsetWriter {
     private func lowerOffsetsBeyondCut(
         of topic: TopicImage, _ state: MirroredTopicState, in pass: Pass
     ) {
-        // Choose the commit time to store with the new group offsets. Normally this is the current time (nil).
+        // Choose the commit time to store with the lowered offsets. Normally this is the current time (nil).
         //
-        // During a failback (when the topic is mirrored back to this cluster), store the failback's start time instead.
-        // A later step of the failback, `rewindDivergentOffsets`, may need to move the same groups back further. That
-        // step would skip an offset whose commit time is after the start of the failback.
+        // During a failback (when the topic is mirrored back to this cluster), use the failback's start time instead.
+        // `rewindDivergentOffsets` may have to lower the same offsets again later in the failback, and that method
+        // changes only offsets whose commit time is at or before the failback's start time.
         let isDivergent = state.phase == .logTruncation && state.failbackTimeMs >= 0
         let time = isDivergent ? Timestamp(state.failbackTimeMs) : nil
         moveOffsets(of: topic, state, time: time, in: pass) { _, index, current in
@@ -194,10 +195,11 @@ final class MirroredOffsetWriter {
         }
     }
 
-    /// Changes the offsets that consumer groups have committed for `topic`. This method calls `target` for each
-    /// committed offset, and commits the result as the new offset. If `target` returns nil, the offset stays unchanged.
+    /// Changes the offsets that consumer groups have committed for `topic`.
     ///
     /// - Parameter time: The commit time of the new offsets, or nil for the current time.
+    /// - Parameter target: Receives each committed offset. Returns the new offset to commit, or nil to keep the
+    ///   committed offset.
     private func moveOffsets(
         of topic: TopicImage, _ state: MirroredTopicState, time: Timestamp?, in pass: Pass,
         target: (_ group: Identifier, _ partition: Int32, CommittedOffset) -> Int64?

@@ -36,9 +36,11 @@ package final class PartitionGauges {
     /// The number of gauge refreshes between log size updates, which are costly because they sum over all segments.
     private static let roundsBetweenSizes = 10
     private var round = 0
-    /// The number of gauge refreshes for which a newly elected leader of a tiered topic is allowed to wait before it
-    /// leads. During this wait, the leader compares its log with the remote segments. If the comparison takes longer,
-    /// the metrics and the health checks report the log as unusable.
+    /// How long a newly elected leader of a tiered topic can take to compare its log with the remote segments. The
+    /// replica does not serve as the leader until this comparison is done. If the comparison takes longer, the metrics
+    /// and the health checks report the log as unusable.
+    ///
+    /// The time is counted in periodic updates of the gauges.
     private static let remoteCheckRoundsMax = 30
     /// For each partition whose log is currently unusable, the number of consecutive refreshes of the gauges during
     /// which that log has been unusable.

@@ -53,16 +53,18 @@ struct CommittedLog {
         ends.append((epoch, end))
     }
 
-    /// Extends this committed log to the new high watermark, if that high watermark lies inside an offset gap of the
-    /// leader's mirrored `log`. `range` holds the newly committed offsets, and ends at the high watermark. Call this
-    /// method before appending the batches in `range`.
+    /// Handles a high watermark that lies inside an offset gap of a mirrored partition, by counting the offsets below
+    /// the high watermark as committed. Call this method before appending the batches in `range`.
     ///
     /// A high watermark inside a gap can arise as follows:
     ///
-    /// 1. A follower fetches some records from the leader.
+    /// 1. A follower in the destination cluster fetches some records from its leader.
     /// 2. The source cluster removes these records by compaction.
     /// 3. A new leader copies the source cluster's compacted log, and gets a gap in place of the records.
     /// 4. The high watermark advances only to the follower's log end offset, which lies inside the gap.
+    ///
+    /// - Parameter range: The newly committed offsets. The range ends at the high watermark.
+    /// - Parameter log: The leader's log.
     mutating func includeMirroredGap(atEndOf range: Range<Offset>, in log: OnDiskLogView) {
         let gapStart = log.fingerprints(in: range).last?.nextOffset ?? range.lowerBound
         guard gapStart < range.upperBound, log.compactedEnd > range.upperBound,

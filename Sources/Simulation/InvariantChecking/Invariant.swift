@@ -55,8 +55,9 @@ public enum Invariant: String, CaseIterable, Sendable {
     case isrIsAsCommitted
     /// A record is durable on every ISR member at the moment the leader commits it.
     case committedIsDurable
-    /// Every batch that a replica has acknowledged is in a synced segment file or is still in the write-ahead journal.
-    /// No acknowledged batch exists only in memory, so every acknowledged record survives `kill -9`.
+    /// No acknowledged batch exists only in memory, so every acknowledged record survives `kill -9`. If a replica still
+    /// buffers an acknowledged batch in memory, the batch must also be in a synced segment file or in the write-ahead
+    /// journal.
     case acknowledgedIsInAFile
     /// Every batch that a replica counts as durable is in a synced segment, or in a journal entry that the journal
     /// still retains.

@@ -26,9 +26,9 @@ final class NodeDiskRegistry {
     func markFsyncIgnored(_ node: BrokerID) {
         nodesIgnoringFsync.insert(node)
         guard let disk = disks[node] else { return }
-        // The node's unsynced journal entries now count as durable too. The cached views of the node's logs still show
-        // only the synced journal entries, so give each log view a new journal view. Do not discard the log views,
-        // because they also hold the batches that the node has only in memory.
+        // The cached objects in `logs` read the node's logs from the simulated disk. They still ignore unsynced journal
+        // entries, which count as durable from now on. So replace the journal view of each object. Keep the objects
+        // themselves, because they also hold the batches that the node has only in memory.
         for (key, log) in logs where key.node == node && key.directoryID == nil && !key.isDurable {
             log.journal = journal(on: disk, for: key)
         }

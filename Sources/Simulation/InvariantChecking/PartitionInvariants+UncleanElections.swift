@@ -57,9 +57,9 @@ extension PartitionInvariants {
     ) {
         guard !exempted.contains(leader) else { return }
         let inSyncEnd = track.replicatedEnds[leader] ?? .zero
-        // The new leader must still have all records that it has replicated as a follower. This includes the records
-        // that it replicated while it was outside the ISR, which end at `followedEnds`. Do not require these additional
-        // records if a reassignment or a topic deletion may have removed the broker's log.
+        // The new leader must still have all records that it has replicated as a follower. `followedEnds` also covers
+        // the records that it replicated while it was outside the ISR. Ignore `followedEnds` if a reassignment or a
+        // topic deletion may have removed the broker's log.
         let hasSameLog = !track.removedReplicas.contains(leader) && track.deletedAtEpoch == nil
         let replicatedEnd = max(inSyncEnd, hasSameLog ? track.followedEnds[leader] ?? .zero : .zero)
         // Compare the records' contents only below `inSyncEnd`. These records were committed while the new leader was

@@ -15,11 +15,12 @@ extension Controller {
     /// mirrored logs. The source cluster may have assigned higher IDs to producers whose records were never mirrored.
     /// The margin avoids reusing these IDs.
     static let failoverProducerIDMargin: Int64 = 1_000_000_000
-    /// After a failover, the controller allocates new producer IDs above the highest producer ID in the mirrored logs,
-    /// so that no ID is reused. It does so only if that highest ID is in this range.
+    /// The range of producer IDs that the controller can skip after a failover. If the highest producer ID in the
+    /// mirrored logs is in this range, the controller allocates only higher IDs from then on, so that no ID is reused.
     ///
-    /// A client of the source cluster can choose its own producer ID, which can be above this range. If the controller
-    /// continued from such a high ID, it could reach the reserved IDs that start at `ProducerID.firstSelfAssigned`.
+    /// The range has an upper limit because a client of the source cluster can choose a very high producer ID for
+    /// itself. If the controller continued above that ID, it could reach the reserved IDs that start at
+    /// `ProducerID.firstSelfAssigned`.
     private static let skippedProducerIDs: Range<Int64> = 0..<1 << 61
     /// The highest leader epoch that a cluster mirror may request for a partition. The limit leaves enough epochs for
     /// later elections, so that the epoch cannot overflow.
@@ -114,8 +115,9 @@ extension Controller {
         applyConfigs(of: change, in: &draft)
         var epoch = change.minLeaderEpoch
         if state.phase != previous?.phase, [.stopping, .logTruncation].contains(state.phase) {
-            // The mirrored topic enters a phase in which its logs must be truncated. A replica performs that truncation
-            // only when it is elected leader. Force an election in every partition by raising the leader epoch.
+            // In the phases `stopping` (failover) and `logTruncation`, the topic's logs must be truncated. A replica
+            // performs that truncation only when it is elected leader. Raise the leader epoch to force an election in
+            // every partition.
             let highest = draft.highestLeaderEpoch(of: id).rawValue
             epoch = max(epoch, highest + min(Self.failoverEpochMargin, Int32.max - highest))
             if state.phase == .stopping {
@@ -124,13 +126,12 @@ extension Controller {
                 if Self.skippedProducerIDs.contains(state.maxProducerID) {
                     draft.reserveProducerIDs(upTo: state.maxProducerID)
                 } else if state.maxProducerID >= 0 {
-                    // Normally the controller avoids reusing the producer IDs in the mirrored logs by assigning only
-                    // higher IDs from now on. Here the highest mirrored ID is too large for that, so a new producer can
-                    // get the same ID as a mirrored producer.
+                    // The mirrored logs contain a producer ID that is too high for the controller to continue above it.
+                    // A new producer could therefore get the same ID as a mirrored producer, so the partition leaders
+                    // must forget the mirrored producers.
                     //
-                    // The partition leaders must therefore forget the mirrored producers. A leader discards its
-                    // producer state if that state contains an ID below `firstUnassignedProducerID`. Set that field
-                    // above every ID that the controller can assign.
+                    // A leader forgets its producers if any of their IDs is below `firstUnassignedProducerID`. Set that
+                    // field above every ID that the controller can assign.
                     state.firstUnassignedProducerID = ProducerID.firstSelfAssigned.rawValue
                 }
             }

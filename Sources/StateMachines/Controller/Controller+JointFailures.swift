@@ -65,7 +65,8 @@ extension Controller {
     }
 
     /// Rejects the registration of a restarted broker if all other members of one of its ISRs have missed their
-    /// heartbeats.
+    /// heartbeats. The check applies only if eligible leader replicas are enabled, the restarted broker is not fenced
+    /// yet, and the other members are Martlet brokers.
     ///
     /// These members may have failed together with the broker, for example in a power loss. In that case, the
     /// controller must remove them from the ISR together, so that every member becomes an eligible leader replica.

@@ -74,9 +74,11 @@ public struct JournalScanner: Sendable {
         return nil
     }
 
-    /// Returns true if the disk sectors after the journal's last valid entries (`sectors`) show corruption. A zeroed or
-    /// missing sector does not count as corruption if a power loss could have caused it while the file was being
-    /// extended.
+    /// Returns true if `sectors` shows corruption. `sectors` holds the disk sectors that follow the journal's last
+    /// valid entry.
+    ///
+    /// A power loss can leave zeroed or missing sectors in a part of the file that was just being added. Such sectors
+    /// do not count as corruption.
     private func hasDamagedSector(_ sectors: SharedBytes, expectedBytes: Int) -> Bool {
         stride(from: 0, to: expectedBytes, by: JournalSector.size).contains { start in
             let sector = sectors[

@@ -150,8 +150,8 @@ public struct JournalState: Sendable {
 
     // MARK: Events
 
-    /// Queues encoded journal entries for the next write. Call `retainGroups` first. Otherwise the journal could reuse
-    /// the space of these entries while they are still needed.
+    /// Queues encoded journal entries for the next write. Call `retainGroups` first, which protects new entries from
+    /// being overwritten.
     ///
     /// Returns nil if the journal is full. The partition logs then sync their own segment files instead of using the
     /// journal, because waiting for journal space would delay producers.
@@ -196,8 +196,8 @@ public struct JournalState: Sendable {
         return syncedEnd
     }
 
-    /// Allows the journal to overwrite the entries below `position`. This method undoes `retainGroups`, which protects
-    /// entries from being overwritten. The entries at or above `position` stay protected.
+    /// Allows the journal to overwrite old entries that `retainGroups` has protected. The entries below `position` lose
+    /// their protection, and the later entries stay protected.
     ///
     /// - Parameter position: A journal position that `retainGroups` has returned, or nil to end the protection of all
     ///   entries.

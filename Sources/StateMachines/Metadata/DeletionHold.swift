@@ -51,12 +51,12 @@ public struct DeletionHold: Hashable, Sendable {
     /// metadata quorum. The node then keeps its records even if the metadata requires their deletion.
     public func covers(_ node: BrokerID) -> Bool { coversAllNodes || brokers.contains(node) }
 
-    /// Returns the brokers on which record deletion stays suspended after an operator confirms a recovery of the
-    /// metadata quorum.
+    /// Returns the brokers that still must not delete records after an operator confirms a recovery of the metadata
+    /// quorum.
     ///
-    /// The recovery suspends deletion on all brokers. The confirmation command then checks each reachable broker for
-    /// records that were removed from a log but are still on disk. Deletion resumes only on the checked brokers. An
-    /// unchecked broker might have such records, and the operator has not seen them yet.
+    /// The recovery suspends the deletion of records on all brokers. A broker that has to remove records from a log
+    /// keeps a copy on disk instead. The confirmation command checks each reachable broker for such copies. An
+    /// unchecked broker might have copies that the operator has not seen, so only the checked brokers resume deleting.
     ///
     /// - Parameter examined: The brokers that the command has checked.
     /// - Parameter registered: All registered brokers.

@@ -4,11 +4,12 @@ public import Model
 /// resembles ReadIndex (Ongaro's dissertation §6.4). The brokers' leadership leases depend on this confirmation
 /// (decision 0010).
 ///
-/// The leader sends BeginQuorumEpoch to the voters again. If a majority accepts the request, the leader knows two
-/// things:
+/// The leader sends BeginQuorumEpoch to the voters again. If a majority accepts the request, no newer leader had been
+/// elected at the time when the request was sent.
 ///
-/// - No newer leader had been elected at the time when the request was sent.
-/// - The voters that accepted the request will not start an election until their fetch timeout expires.
+/// A voter that accepts the request also restarts its fetch timeout, which delays the next election. The voter does not
+/// restart the timeout if it has lost its connection to the leader, or if the leader lacks committed records (see
+/// `postponeElection`).
 extension Raft {
     /// The latest time at which this replica is known to have been the leader, according to the confirmations of a
     /// majority of the voters. The value is `.distantFuture` for a sole voter, and nil if this replica is not the
@@ -43,12 +44,14 @@ extension Raft {
     /// Restarts this follower's fetch timeout after the follower has accepted BeginQuorumEpoch. The follower starts no
     /// election until the timeout expires.
     ///
-    /// The delay protects the brokers' leases. A lease is the active controller's promise that a broker remains the
-    /// leader of its partitions for a short time. A newly elected controller could break that promise.
+    /// Postponing the election protects the brokers' leases. A lease is the active controller's promise that a broker
+    /// remains the leader of its partitions for a short time. A newly elected controller could break that promise.
     ///
-    /// This method does nothing if the follower has lost its connection to the quorum leader. Such a follower can
-    /// become the active controller while leases are still valid. In that case, it must wait for the leases to expire
-    /// (docs/design/replication.md).
+    /// This method does nothing in two cases:
+    ///
+    /// - The follower has found that the quorum leader lacks committed records, so another leader must be elected.
+    /// - The follower has lost its connection to the quorum leader. If this follower becomes the active controller, it
+    ///   must wait for the leases to expire (docs/design/replication.md).
     mutating func postponeElection(now: Instant) {
         guard case .follower(let state) = role, !state.suspectsLeaderFailure,
             !state.isLeaderRejected

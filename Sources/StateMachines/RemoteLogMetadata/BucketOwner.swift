@@ -123,17 +123,18 @@ public struct BucketOwner: Hashable, Sendable {
         return nil
     }
 
-    /// Returns true if the cluster that owns the bucket should issue a new ownership token.
+    /// Returns true if the cluster that owns the bucket should issue a new ownership token. This is the case if there
+    /// is no token, if the periodic renewal is due, or if the token was issued before `changeOffset`.
     ///
     /// A cluster needs the current token in its metadata to change the bucket. A new token thus locks out any second
     /// cluster that was started from an old copy of the owner's metadata.
     ///
     /// - Parameter changeOffset: The metadata offset of the latest event that requires a new token, such as a change of
-    ///   a topic's configs. The result is true if the current token was issued before that offset.
+    ///   a topic's configs.
     public func needsRenewal(changeOffset: Offset, now: Timestamp) -> Bool {
         let age = now - renewalTime
-        // `age` is negative if a broker with a wrong clock has stored a `renewalTime` in the future. Renew the token if
-        // `age` is far below zero. Otherwise, the periodic renewals would stop until that future time.
+        // Also renew the token if `age` is far below zero. This happens if a broker with a wrong clock has stored a
+        // `renewalTime` in the future. Without this rule, the periodic renewals would stop until that future time.
         return token == nil || metadataOffset < changeOffset || age >= Self.renewalInterval
             || age <= .zero - Self.renewalInterval
     }

@@ -11,7 +11,8 @@ public import Model
 /// wait, no other cluster is using the prefix, and the broker takes it over.
 public struct OwnershipClaim: Sendable {
     public enum Step: Hashable, Sendable {
-        /// Write a new takeover request to the object in the bucket that names the current owner of the key prefix.
+        /// Write a request for ownership to the bucket's owner object. The owner object records which cluster owns the
+        /// tiered storage data.
         case write
         case wait
         /// Make this cluster the owner of the tiered storage data in the bucket. This cluster has requested the

@@ -49,13 +49,13 @@ public struct RemoteLog: Sendable {
     /// such segment. If several segments qualify, this method chooses the segment whose range ends at the highest
     /// offset.
     ///
-    /// Two kinds of segments are only a last resort:
+    /// The method avoids damaged segments. It also avoids segments that await deletion because tiered storage was
+    /// disabled, since their records can be outdated. If no other segment contains `offset`, the method returns an
+    /// avoided segment in two cases:
     ///
-    /// - A damaged segment. It is used only if `offset` is below the start of the local log.
-    /// - A segment that awaits deletion because tiered storage was disabled. Its records can be outdated, because
-    ///   compaction may have run since the upload. It is used if `offset` is below the start of the local log. It is
-    ///   also used if tiered storage was enabled again and the new uploads lack the segment's first records (see
-    ///   `countsAsUploaded`).
+    /// - `offset` is below the start of the local log.
+    /// - Tiered storage was enabled again, and the segment is undamaged and has the only remote copy of its first
+    ///   records (see `countsAsUploaded`).
     public func part(at offset: Offset) -> Part? {
         preferredPart(at: offset)
             ?? longestPart(at: offset) {

@@ -112,7 +112,7 @@ public struct RemoteSegmentList: Sendable {
     /// both of these conditions hold:
     ///
     /// - The segment starts before the new uploads start, so it has the only copy of its first records.
-    /// - The segment ends before the new uploads end.
+    /// - The segment ends no later than the new uploads end.
     func countsAsUploaded(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !isDamaged(segment) else { return false }
         guard isWithdrawn(segment) else { return true }
@@ -202,8 +202,8 @@ public struct RemoteSegmentList: Sendable {
             (index(of: id) == nil) == (condition == .foreign)
         else { return false }
         // The status `otherRecords` means that the remote segment's records differ from the records in the leader's
-        // local log. Never overwrite this status. After the leader has deleted its local records, a new check has
-        // nothing to compare, and could wrongly report the segment as intact.
+        // local log. Never overwrite this status. The leader eventually deletes its local records, so a later check
+        // might no longer see the difference, and would wrongly report the segment as intact.
         guard conditions[id] != .otherRecords else { return true }
         conditions[id] = condition == .intact ? nil : condition
         return true

@@ -214,9 +214,9 @@ public struct LeaderReplica: Sendable {
 
     /// Returns true if a follower whose disk is full is allowed to join the ISR.
     ///
-    /// If the ISR already has `min.insync.replicas` members or more, the follower must have reached the leader's log
-    /// end offset, and `receivesWrites` must be false. Otherwise the follower could not store the next write, and would
-    /// drop out of the ISR again.
+    /// If the ISR has at least `min.insync.replicas` members, the follower must have reached the leader's log end
+    /// offset. In addition, `receivesWrites` must be false, because the follower would fail to store the next write and
+    /// would drop out of the ISR again.
     ///
     /// If the ISR has fewer members, either of these conditions is enough:
     ///
@@ -224,7 +224,7 @@ public struct LeaderReplica: Sendable {
     /// - The high watermark is still below the start of this leader epoch. The leader needs another ISR member in order
     ///   to advance the high watermark.
     ///
-    /// - Parameter receivesWrites: True if the partition still accepts writes from producers.
+    /// - Parameter receivesWrites: True if the partition accepts writes even on a full disk, as the internal topics do.
     public func admitsFullFollower(at offset: Offset, receivesWrites: Bool) -> Bool {
         guard !hasEnoughInSync else { return offset >= logEnd && !receivesWrites }
         return offset >= logEnd || !isHighWatermarkCurrent

@@ -3,13 +3,14 @@ public import Model
 /// The period during which a broker can assume that it still leads its partitions. While the lease is valid, the broker
 /// is allowed to acknowledge writes on its own (`acks=1`).
 ///
-/// Another broker can become the leader only after a controller has fenced this broker. So the lease must expire before
-/// any controller could fence this broker. The broker adjusts the lease after these events:
+/// A controller can fence an unreachable broker and elect new leaders without that broker's knowledge. So the lease
+/// must expire before any controller could fence the broker. The broker adjusts the lease after these events:
 ///
 /// - *A heartbeat response arrives.* The lease lasts for `leaseMax` from the time at which the heartbeat was **sent**.
 ///   The controller waits for the session timeout before it fences the broker.
 /// - *The heartbeat connection fails.* The broker shortens the lease, because the controller can fence the broker after
-///   `connectionGrace`. If the broker has not noticed the failure, the controller waits until the lease has expired.
+///   `connectionGrace`. A connection reset can go unnoticed by the broker, so after a reset the controller waits for
+///   the whole lease to expire.
 /// - *The controller is down (connection refused), or the active controller changes.* The lease ends within
 ///   `activationGrace`. A newly active controller waits that long before it fences any broker.
 /// - *The broker is fenced or loses its registration.* The lease ends at once, because another broker may already be
@@ -20,10 +21,10 @@ public import Model
 /// The active controller can also change without the broker noticing. The lease is safe in both possible cases:
 ///
 /// - If the old controller has resigned, its successor waits until all leases from the old controller have expired.
-/// - The old controller may have lost its leadership without knowing. Suppose that the voters last confirmed its
-///   leadership at time 0. The old controller stops granting leases at the time `confirmationAgeMax`. A successor
-///   fences no broker before the time `quorumFetchTimeout + activationGrace`. `leaseMax` is chosen so that the last
-///   lease expires between these two times.
+/// - If the old controller has lost its leadership without knowing, it soon stops granting leases. Suppose that the
+///   voters last confirmed its leadership at time 0. The old controller grants its last lease at the time
+///   `confirmationAgeMax`. Its successor fences no broker before the time `quorumFetchTimeout + activationGrace`.
+///   `leaseMax` is chosen so that the last lease has expired by then.
 ///
 /// See `docs/decisions/0010-expire-the-lease-before-fencing.md`, which also lists the cases that are not covered.
 public struct LeadershipLease: Hashable, Sendable {

@@ -17,14 +17,15 @@ public struct LogRebuild: Sendable {
     /// log from the leader's log. After this time, the follower lets the leader add it to the ISR. The limit does not
     /// apply if the follower's records are damaged or might differ from the leader's records.
     public static let isrDelayMax = Duration.seconds(10)
-    /// The longest time that a follower keeps its fetches paused after the leader has committed a new record. A
-    /// follower pauses its fetches while it rebuilds its log, so that the leader does not add it to the ISR.
+    /// During a rebuild of its log, a follower pauses its fetches to stay out of the ISR. If the leader commits a new
+    /// record during the pause, the follower resumes fetching within this time. The limit does not apply if the
+    /// follower's records are damaged or might differ from the leader's records.
     ///
     /// The value equals the default `replica.fetch.backoff.ms` of Apache Kafka.
     static let unreplicatedTimeMax = Duration.seconds(1)
     /// If the rebuild of a follower's log cannot start for this long, the follower reports the delay (`Obstacle.busy`).
-    /// For example, a rebuild must wait while too many other logs are being rebuilt. A follower that is outside the ISR
-    /// fetches no new records while it waits.
+    /// For example, a rebuild must wait while too many other logs are being rebuilt. During this wait, a follower
+    /// outside the ISR can be kept from rejoining the ISR (see `admitFetch`).
     static let queueTimeMax = Duration.seconds(10)
     static let backoff = Duration.seconds(1)
     /// The maximum backoff between two attempts of a follower to rebuild its log from the leader's log.
@@ -64,8 +65,8 @@ public struct LogRebuild: Sendable {
     /// The highest high watermark that the leader has returned in this leader epoch.
     private var leaderHighWatermark: Offset?
     private var isOutsideISR: Bool
-    /// The period during which the follower holds back its fetch requests, or nil if it has not held back any yet. A
-    /// follower that does not fetch cannot be added to the ISR. This gives the follower time to rebuild its log first.
+    /// The time-limited pause in the follower's fetches, or nil if no such pause has begun. The pause keeps the
+    /// follower out of the ISR, so that the follower has time to rebuild its log first.
     private var delay: Delay?
     /// The time since which the next attempt to rebuild the log has been waiting to start, or nil if no attempt is
     /// waiting.
@@ -118,16 +119,16 @@ public struct LogRebuild: Sendable {
         }
     }
 
-    /// Returns true if the follower is allowed to fetch from `logEnd` now. If the result is true, the caller must send
-    /// that fetch.
+    /// Returns true if a follower that must rebuild its log is allowed to fetch from `logEnd` now. If the result is
+    /// true, the caller must send that fetch.
     ///
-    /// A fetch below the leader's high watermark is always allowed. A fetch at or above the high watermark makes the
-    /// leader add the follower to the ISR. This method delays such a fetch to give the follower time to rebuild its log
-    /// first. There is no delay if a rebuild is impossible (`obstacle` is set).
+    /// A fetch below the leader's high watermark is always allowed. Any other fetch makes the leader add the follower
+    /// to the ISR. This method delays such a fetch, so that the follower can rebuild its log before it joins the ISR.
+    /// There is no delay if a rebuild is impossible (`obstacle` is set).
     ///
     /// - Parameter isNeededInISR: True if the partition rejects writes until another replica joins the ISR, or if the
-    ///   leader is the only member of the ISR.
-    /// - Parameter lacksRecords: True if the follower is outside the ISR, and its records are damaged or may differ
+    ///   leader is the only member of the ISR. In that case, the fetch is delayed only if `lacksRecords` is true.
+    /// - Parameter lacksRecords: True if the follower is outside the ISR, and its records are damaged or might differ
     ///   from the leader's records. In that case, the delay lasts until the rebuild is complete.
     public mutating func admitFetch(
         from logEnd: Offset, isNeededInISR: Bool, lacksRecords: Bool = false, now: Instant

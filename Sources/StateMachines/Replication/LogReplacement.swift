@@ -62,9 +62,10 @@ public struct LogReplacement: Equatable, Sendable {
 
     public init(now: Instant) { progress = LogCopy(from: .none, now: now) }
 
-    /// Returns the operation that a follower must perform next in order to build a replacement for its current log.
+    /// Returns the next operation for a follower that is copying the leader's log into a new log. The new log will
+    /// replace the follower's current log.
     ///
-    /// - Parameter replacementEnd: The log end offset of the replacement.
+    /// - Parameter replacementEnd: The log end offset of the new log.
     /// - Parameter logEnd: The log end offset of the follower's current log.
     public mutating func nextStep(replacementEnd: Offset, logEnd: Offset, now: Instant) -> Step {
         guard phase != .released else { return .finish }

@@ -33,8 +33,8 @@ public enum RemovalReason: Equatable, Sendable {
     /// The committed metadata of a cluster mirror requires the log to be truncated at this offset, for example in a
     /// failover.
     case mirrorCut(Offset)
-    /// The leader advances its log start offset to this offset. Either a DeleteRecords request asks for this, or a
-    /// former leader had already advanced the partition's log start offset that far.
+    /// The leader deletes the records below this offset by advancing its log start offset. The offset comes from a
+    /// DeleteRecords request, or is the log start offset that a former leader had already set.
     case deleteRecords(below: Offset)
     /// The records have exceeded the topic's retention, or the source cluster of a mirrored topic has deleted the
     /// records.

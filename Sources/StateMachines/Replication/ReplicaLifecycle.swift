@@ -13,9 +13,8 @@ public struct ReplicaLifecycle: Equatable, Sendable {
     public enum Source: Hashable, Sendable {
         /// The new log is a copy of the replica's current log. A move between log directories uses this source.
         case ownLog
-        /// The replica fetches the older records from the leader, and then copies the newer records from its current
-        /// log. This case applies to a rebuild, in which a follower replaces a log that has outdated or damaged
-        /// records.
+        /// The first part of the new log is fetched from the leader, and the rest is copied from the replica's current
+        /// log. A follower uses this source to rebuild a log that has outdated or damaged records.
         case leader
     }
 

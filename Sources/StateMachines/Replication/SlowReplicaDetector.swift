@@ -12,21 +12,21 @@ public import Model
 /// states:
 ///
 /// - A *healthy* directory becomes suspected when it is an outlier.
-/// - A *suspected* directory becomes slow if it remains an outlier for `detectionTime`. It becomes healthy after enough
-///   normal intervals.
+/// - A *suspected* directory becomes slow if it keeps being an outlier for `detectionTime`. It becomes healthy after
+///   enough normal intervals.
 /// - A *slow* directory becomes healthy after its latency has been normal for a period called the *hold time*. The hold
 ///   time doubles if the directory soon becomes slow again, so that its replicas leave and rejoin ISRs less often.
 ///
 /// The detector handles three special cases:
 ///
-/// - A follower in another rack may have a high latency only because it is far away. To be an outlier, such a follower
-///   must also report slow syncs, or its latency must have risen to `outlierFactor` times its lowest sustained latency.
-/// - A leader's disk can block the leader's event loop. All followers then seem to be as slow as the leader, so no
-///   replica stands out. Another broker can report the latency that it measures for healthy replicas. The detector
-///   compares the leader with that latency instead of the median, if that latency is lower.
-/// - A heavily loaded partition can make any leader slow. For example, slow broker A gives up its leaderships and
-///   recovers, and just afterwards broker B becomes slow. Moving the leaderships again would only move the problem, so
-///   the detector sets `followsLeadership` on B's log directory to prevent that move.
+/// - A follower in another rack may have a high latency only because it is far away. Such a follower is an outlier only
+///   if it also reports slow disk syncs, or if its latency has risen to `outlierFactor` times its normal latency.
+/// - A slow disk can block the leader's event loop. All followers then seem to be as slow as the leader, so the median
+///   is too high. For this case, other brokers tell the leader what latency they measure for healthy replicas. The
+///   detector compares the leader with the lower of the reported latency and the median.
+/// - A heavily loaded partition can make any leader slow. Suppose that slow broker A hands its leaderships to broker B.
+///   A recovers, and B becomes slow. Another handover would only move the problem again. The detector therefore sets
+///   `followsLeadership` on B's log directory, and B keeps the leaderships.
 public struct SlowReplicaDetector: Sendable {
     static let outlierFactor = 4
     /// How long a log directory's latency must stay abnormally high before the directory counts as slow. A shorter
@@ -34,19 +34,20 @@ public struct SlowReplicaDetector: Sendable {
     static let detectionTime = Duration.seconds(10)
     static let holdTimeMin = Duration.seconds(20)
     static let holdTimeMax = Duration.seconds(320)
-    /// The time after a log directory's recovery during which becoming slow again counts as a relapse.
+    /// If a log directory recovers and then becomes slow again within this time, the detector counts a *relapse*.
     ///
-    /// A slow directory recovers only after its latency has been normal for a waiting period, which starts at
-    /// `holdTimeMin`. Each relapse doubles that period, up to `holdTimeMax`. Without a relapse, the period returns to
-    /// `holdTimeMin`.
+    /// A slow directory counts as recovered only after its latency has been normal for a waiting period. That period is
+    /// normally `holdTimeMin`. Each relapse doubles the period, up to `holdTimeMax`.
     static let relapseWindow = Duration.seconds(600)
     /// The amount by which a log directory's slowness score rises after an interval with abnormally high latency. After
     /// a normal interval, the score falls by 1. One abnormal interval thus cancels out three normal intervals, so the
     /// score grows if more than a quarter of the intervals are abnormal.
     private static let outlierScore = 3
-    /// The score at which a log directory's high latency counts as persistent. Each directory has a score, which rises
-    /// after every measurement interval with abnormally high latency. While the score is below this value, high latency
-    /// does not make the directory count as slow, and does not delay the recovery of a slow directory.
+    /// The minimum score at which the detector treats a log directory's high latency as persistent.
+    ///
+    /// Each directory has a score, which rises after a measurement interval with abnormally high latency, and falls
+    /// after a normal interval. Only persistent high latency can make a directory count as slow, or extend the time for
+    /// which it counts as slow.
     private static let persistentScore = 3 * outlierScore
     private static let scoreMax = 4 * outlierScore
 
@@ -74,8 +75,9 @@ public struct SlowReplicaDetector: Sendable {
     /// consecutive measurements.
     private struct Baseline {
         var latest: Duration
-        /// The lowest latency that the follower has stayed at or below for two measurements in a row, or nil until the
-        /// second measurement. For example, the measurements 9, 2 and 8 ms give 8 ms.
+        /// The follower's baseline latency, or nil until the second measurement. For example, the measurements 9, 2 and
+        /// 8 ms form the pairs (9, 2) and (2, 8). The higher values of these pairs are 9 and 8 ms, so the baseline is 8
+        /// ms.
         var lowest: Duration?
     }
 
@@ -195,11 +197,11 @@ public struct SlowReplicaDetector: Sendable {
         histories[location]?.cause = .disk(path: path)
     }
 
-    /// Stores the latency of healthy replicas, as measured by another broker. The other broker sends this latency when
-    /// it has found that this broker is slow. The detector compares this broker's own latency with the stored value, to
-    /// decide for itself whether this broker is slow.
+    /// Stores the latency that another broker has measured for healthy replicas. The other broker sends this latency
+    /// when it finds that this broker is a slow leader. The detector compares this broker's own latency with the stored
+    /// value, to decide for itself whether this broker is slow.
     ///
-    /// - Parameter leader: The ID of this broker.
+    /// - Parameter leader: The ID of the leader that was reported as slow, which is always this broker.
     public mutating func referenceReported(_ latency: Duration, for leader: BrokerID) {
         references.current[leader] = latency
     }

@@ -11,11 +11,11 @@ internal import ToolKit
 /// One topic that is restored into a running cluster. This type describes the topic's content in the restore point, and
 /// creates and configures the new topic.
 struct RestoredTopic {
-    /// The minimum value of the topic's `max.message.bytes` during a restore. It must be large enough for the topic's
+    /// The base value of the topic's `max.message.bytes` during a restore. It must be large enough for the topic's
     /// largest record.
     ///
-    /// The restore adds a number derived from `identity` to this value, in order to mark the topic. After an
-    /// interruption, `--resume` uses this mark to recognize the topic that the interrupted restore has created.
+    /// The restore adds a number derived from `identity`, so that the config gets a distinctive value. After an
+    /// interruption, `--resume` recognizes the partly restored topic by this config value.
     private static let recordBytesMax: Int64 = 64 << 20
     private static let sizeLimitKey = "max.message.bytes"
 

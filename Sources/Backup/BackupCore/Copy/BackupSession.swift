@@ -63,6 +63,7 @@ package struct BackupSession {
     /// Kafka's default of `delete.retention.ms`.
     private static let defaultTombstoneRetention = Duration.hours(24)
     /// If the backup lags by at least this much time, it assumes that it may have missed tombstones in a compacted log.
+    /// This limit applies only to a log that is already part of a restore point.
     ///
     /// The limit applies even if `delete.retention.ms` is much longer. While the backup lags, it can miss a temporary
     /// reduction of that config. During the reduction, compaction can remove tombstones that the backup has not copied

@@ -97,11 +97,13 @@ extension BackupTimeline {
         return events
     }
 
-    /// Returns the events that report deleted records in the backup's history, for the period between the restore
-    /// points `old` and `new`. A topic gets one event if either condition holds:
+    /// Returns events that describe the record deletions between the restore points `old` and `new`. A topic gets one
+    /// event if either condition holds:
     ///
     /// - Some of the topic's records were deleted before their retention had expired.
     /// - Regular retention has removed more than half of the topic's offsets.
+    ///
+    /// The method skips the repartition topics of Streams applications, and topics that were deleted or recreated.
     private static func deletions(from old: WrittenPoint, to new: WrittenPoint) -> [Event] {
         let hasChanged = new.state.cuts.contains {
             $0.value.offsets.lowerBound != old.state.cuts[$0.key]?.offsets.lowerBound
@@ -144,9 +146,9 @@ extension BackupTimeline {
     /// deletions do not fill the `BackupTimeline`. Returns the events that the caller must add to the timeline.
     ///
     /// - For deletions by regular retention, only the event that covers more offsets is kept.
-    /// - For records that were deleted before their retention expired, the two events become one event, and their
-    ///   offset counts are added. Such events are combined only within one backup chain (a full backup and its
-    ///   increments).
+    /// - For records that were deleted before their retention expired, the new event replaces the stored event. If the
+    ///   stored event still counts as a data loss, its offset count is added to the new event. Such events are combined
+    ///   only within one backup chain (a full backup and its increments).
     private mutating func mergeRepeatedDeletions(_ events: [Event], at time: Timestamp) -> [Event] {
         events.compactMap { event in
             let found = entries.first {
@@ -209,8 +211,7 @@ extension BackupTimeline.Event {
     /// Creates an event that reports that the source cluster has lost records. The event's time range starts at the
     /// earliest `time` in `copies`, and ends at the restore point `new`.
     ///
-    /// - Parameter copies: The descriptions of the affected partitions as the backup had copied them before it detected
-    ///   the loss.
+    /// - Parameter copies: The backups of the affected partitions from before the loss.
     fileprivate init(
         _ kind: Kind, of copies: [EarlierCopy], from old: WrittenPoint, to new: WrittenPoint
     ) {

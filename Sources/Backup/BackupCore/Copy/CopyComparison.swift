@@ -13,9 +13,12 @@ struct CopyComparison {
     /// can be that a leader no longer has a batch that was backed up. The findings cover the time since the previous
     /// restore point.
     struct Evidence {
-        /// The IDs of the partition backups that were abandoned for a harmless reason since the previous restore point.
-        /// For example, compaction can force the backup to copy a partition again from the beginning, although the
-        /// source cluster has lost no records. A truncation of the source log does not count as harmless.
+        /// The IDs of the log copies that the backup has replaced for a harmless reason since the previous restore
+        /// point.
+        ///
+        /// The backup sometimes copies a partition again from the beginning, and gives the new copy a new ID. The
+        /// reason can be harmless, such as a compaction of the source log. If the reason is a truncation of the source
+        /// log, the old copy's ID is not added to this set.
         var repeatedLogs: Set<LogID> = []
         /// For each partition, the batches that are in the backup but that the partition's leader has lost.
         ///
@@ -39,9 +42,9 @@ struct CopyComparison {
     /// the new, incomplete copy. The value lists the earlier copies of that partition, which are compared with the new
     /// copy once it is complete.
     private(set) var open: [LogID: [EarlierCopy]] = [:]
-    /// The older backups of the partitions that have since lost records in the source cluster, grouped by topic. These
-    /// backups still contain the lost records. If a partition has several such backups, only the backup that covers the
-    /// most offsets is listed.
+    /// The older backups that contain records that the source cluster has lost, grouped by topic. Each element is a
+    /// backup of one partition. If a partition has several such backups, only the backup that covers the most offsets
+    /// is listed.
     private(set) var rewound: [Identifier: [EarlierCopy]] = [:]
 
     init(of new: WrittenPoint, after old: WrittenPoint?, _ evidence: Evidence) {

@@ -71,11 +71,11 @@ struct GapSearch {
         if readable == offset { readable = nil }
     }
 
-    /// Records that a fetch at `offset` has succeeded. Returns true if the first readable offset after the unreadable
-    /// range is now known. That is the case if no untested offset remains between the last failed fetch and the fetched
-    /// data.
+    /// Records that a fetch at `offset` has succeeded.
     ///
     /// - Parameter baseOffset: The base offset of the first batch that the fetch has returned.
+    /// - Returns: True if the search is complete, because no offset remains to be tried between the highest unreadable
+    ///   offset and the fetched batch.
     mutating func receiveBatch(_ baseOffset: Offset, fetchedAt offset: Offset) -> Bool {
         let first = min(baseOffset, offset)
         readable = first

@@ -140,11 +140,12 @@ package struct LogTracker {
     /// exclude any commits and transactions beyond the chosen offsets, so the tracker must not apply them yet.
     package mutating func holdChanges() { isHolding = true }
 
-    /// Processes the changes that the tracker has postponed since `holdChanges()`, and stops postponing changes. The
-    /// method stores the postponed offset commits, and forgets the transactions that have ended.
+    /// Stops postponing changes (see `holdChanges()`). This method stores the postponed offset commits, and forgets the
+    /// transactions that have ended.
     ///
-    /// The changes were postponed because one restore point (`ConsistentCut`) might have to exclude some of them.
-    /// Storing them is safe afterwards, because every later restore point includes all of them.
+    /// Call this method after the end offsets of a restore point have been chosen (`ConsistentCut`). Only that restore
+    /// point might have had to exclude a postponed change. Every later restore point includes all the postponed
+    /// changes.
     package mutating func releaseChanges() {
         isHolding = false
         Self.merge(

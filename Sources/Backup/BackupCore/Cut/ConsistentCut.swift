@@ -65,9 +65,10 @@ package struct ConsistentCut {
     /// The end offset (exclusive) of the cut in each log.
     package private(set) var ends: [Offset]
     private let logs: [Log]
-    /// The producers that had no commit or abort marker in flight, according to the transaction coordinators. The
-    /// caller alternates between reading the high watermarks and querying the coordinators. The set at index `i` is the
-    /// result of the queries between the reads `i` and `i + 1`.
+    /// The producers for which no transaction coordinator was writing a commit or abort marker.
+    ///
+    /// The backup reads the high watermarks several times, and queries the coordinators after each read except the
+    /// last. The set at index `i` holds the coordinators' answers after read number `i`.
     private let producersWithoutPendingMarkers: [Set<ProducerID>]
     private var partsByProducer: [ProducerID: [PartIndex]] = [:]
     private var logsByPartition: [TopicPartition: Int] = [:]
@@ -98,10 +99,13 @@ package struct ConsistentCut {
             }
         }
         for log in logs.indices { extend(log, to: logs[log].highWatermarks[0]) }
-        // The end offsets are now the high watermarks that the backup read first. At the time of that read, a
-        // transaction may have had its commit marker in only some of its logs. The transaction's batches in the other
-        // logs must be included too. It is not always known which batches these are. So include the batches of every
-        // committed transaction, unless they provably belong to a later transaction of their producer.
+        // The backup reads the high watermarks in several rounds, and the end offsets now equal the values of the first
+        // round. During that round, a transaction may have had its commit marker in only some of its logs. The
+        // transaction's batches in the other logs must be included too.
+        //
+        // A marker identifies only the producer, not the transaction. To be safe, include all committed batches of each
+        // producer. Leave out only the batches that provably belong to a transaction that began after the transactions
+        // whose markers the first round has seen.
         for producer in partsByProducer.keys.sorted() {
             for index in partsByProducer[producer] ?? [] where !isLater(index, thanMarkerIn: 0) {
                 try require(index)
@@ -135,12 +139,11 @@ package struct ConsistentCut {
     private mutating func applyRules(to index: PartIndex) throws(Undecided) {
         let part = self[index]
         let reading = logs[index.log].firstReading(above: part.markerOffset)
-        // The backup reads the high watermarks of all logs repeatedly, in numbered rounds. `reading` is the number of
-        // the first round that saw this log's high watermark above the transaction's commit marker.
+        // The backup reads the high watermarks of all logs in numbered rounds. Round `reading` was the first round that
+        // saw the transaction's commit marker in this log.
         //
-        // A round does not read all logs at the same instant. It may have read another log before the transaction wrote
-        // to that log. Only the following round is certain to see all of the transaction's batches, so throw if the
-        // following round has not happened yet.
+        // That round may have read another log before the transaction wrote to it. Only the next round is certain to
+        // see all of the transaction's batches. If the next round has not happened yet, throw `Undecided`.
         guard reading < producersWithoutPendingMarkers.count else { throw undecided(index) }
         extend(index.log, to: part.offsets.upperBound)
         for other in partsByProducer[part.producerID] ?? [] where !included.contains(other) {
@@ -160,42 +163,42 @@ package struct ConsistentCut {
     /// Returns true if the transactional batches at `index` were certainly written after an earlier transaction of the
     /// same producer had ended.
     ///
-    /// The backup or mirror reads the high watermarks of all logs repeatedly, in numbered rounds. This method infers
-    /// the order of the writes from the rounds in which they first appeared below a high watermark.
+    /// The backup or mirror reads the high watermarks of all logs repeatedly, and each pass is a numbered *round*. A
+    /// batch becomes visible in the first round in which it is below the high watermark. This method compares these
+    /// round numbers to determine the order in which the batches were written.
     ///
     /// - Parameter reading: The number of a round in which a commit or abort marker of the earlier transaction was
-    ///   already below the high watermark.
+    ///   visible.
     private func isLater(_ index: PartIndex, thanMarkerIn reading: Int) -> Bool {
         let (log, part) = (logs[index.log], self[index])
-        // Call the earlier transaction T. The test below follows from the order of these events:
+        // Let T be the transaction whose marker was visible in round `reading`. These events happen in this order:
         //
         // 1. All of T's batches are below the high watermarks.
-        // 2. Only then does the coordinator write T's markers.
-        // 3. The backup reads all high watermarks (round number `reading`), and sees one of T's markers.
-        // 4. The backup reads all high watermarks again (round number `reading + 1`), and so sees all of T's batches.
+        // 2. The coordinator writes T's markers.
+        // 3. Round `reading` sees one of T's markers.
+        // 4. Round `reading + 1` starts after step 1, and so sees all of T's batches.
         //
         // If the first batch of `part` was still not visible in step 4, `part` belongs to a transaction after T.
         if log.firstReading(above: part.offsets.lowerBound) > reading + 1 { return true }
-        // The commit or abort marker of `part` allows a second test, which follows from these events:
+        // The second test uses the commit or abort markers. It follows from the order of these events:
         //
-        // 1. The backup sees one of the earlier transaction's markers in round `reading`.
-        // 2. After round `next`, the coordinator reports that it is writing no markers for this producer. So all
-        // markers of the earlier transaction have been written.
-        // 3. The backup sees all these markers in round `next + 1`.
+        // 1. In round number `reading`, the backup sees one of T's markers.
+        // 2. After round number `next`, the coordinator reports that it is writing no markers for this producer.
+        // 3. All of T's markers have thus been written, so the backup sees them in round number `next + 1`.
         //
-        // If the marker of `part` was still not visible in step 3, `part` belongs to a later transaction.
+        // If the marker of `part` was still not visible in step 3, `part` belongs to a transaction after T.
         let next = (reading..<producersWithoutPendingMarkers.count).first {
             producersWithoutPendingMarkers[$0].contains(part.producerID)
         }
         return next.map { log.firstReading(above: part.markerOffset) > $0 + 1 } ?? false
     }
 
-    /// Makes the backup or mirror include the records that a transactional application has consumed from the partition
-    /// `log`. To do so, this method raises the end offset that has been chosen for that partition.
+    /// Raises the chosen end offset of the partition `log`, so that it covers the records that a transactional
+    /// application has consumed from that partition. Also includes the committed transactions that wrote these records.
     ///
     /// - Parameter offset: The consumer offset that the application has committed.
-    /// - Parameter reading: An index into the partition's `highWatermarks`. The high watermark at this index limits the
-    ///   new end offset, because the application cannot have consumed beyond that high watermark.
+    /// - Parameter reading: An index into the partition's `highWatermarks`. The application cannot have consumed beyond
+    ///   the high watermark at this index, so this method ignores later records.
     private mutating func includeInput(of log: Int, before offset: Offset, visibleIn reading: Int) {
         let end = min(offset, logs[log].highWatermarks[reading])
         extend(log, to: end)

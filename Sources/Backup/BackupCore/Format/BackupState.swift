@@ -24,8 +24,9 @@ package struct BackupState: Equatable, Sendable {
     /// The last copied batch of each log.
     var lastBatches: [LogID: BatchFingerprint] = [:]
     package internal(set) var nextLogID = LogID(0)
-    /// The backup contains every record that was committed before this time. Each time the backup has fetched all logs
-    /// up to their high watermarks, it sets this value to the time at which that round of fetches began.
+    /// The backup contains every record that was committed before this time, except in the logs that it could not read.
+    /// The backup fetches the logs in rounds, each time up to their high watermarks. This value is the start time of
+    /// the last completed round.
     var caughtUpTime = Timestamp.none
     package internal(set) var timeline = BackupTimeline()
     /// The partitions that the backup could not read when it took the restore point.

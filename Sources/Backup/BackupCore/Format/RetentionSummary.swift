@@ -77,7 +77,8 @@ struct RetentionSummary: Equatable, Sendable {
 
     /// Updates this summary with the log's current start offset and the topic's current retention limits.
     ///
-    /// - Of the sampled batches that start at or below `logStart`, the summary keeps only the newest batch.
+    /// - `samples` describes a few of the log's batches. If several of these batches start at or below `logStart`, this
+    ///   method keeps the newest such batch and removes the older batches.
     /// - For `retention.ms` and for `retention.bytes`, the summary keeps the highest value that it has seen.
     mutating func update(logStart: Offset, limits current: RetentionLimits?) {
         samples.removeFirst(samples.lastIndex { $0.baseOffset <= logStart } ?? 0)

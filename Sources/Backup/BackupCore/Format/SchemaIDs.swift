@@ -11,8 +11,8 @@ package enum SchemaIDs {
     /// The amount by which a restore advances the schema ID counter of each schema registry context. The restored
     /// registry then does not reuse the IDs that the source cluster assigned after the restore point.
     static let increase: Int64 = 100_000
-    /// The highest value to which a restore may set the schema registry's ID counter. When the backup searches the
-    /// registry's topic for the highest schema ID in use, it ignores IDs above this value.
+    /// The highest value to which a restore may set the schema registry's ID counter. The limit leaves 134 million IDs
+    /// for new schemas. The backup ignores IDs above the limit when it determines the highest schema ID in use.
     private static let counterMax = Int64(Int32.max) - (1 << 27)
     private static let contextsMax = 10_000
     private static let defaultContext = "."

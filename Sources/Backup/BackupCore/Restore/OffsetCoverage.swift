@@ -18,11 +18,11 @@ package struct OffsetCoverage: Sendable {
 
     package init() {}
 
-    /// Returns the sequence number of the last checkpoint before the backup object with the number `sequence`. A
-    /// checkpoint is a backup object that stores the whole `BackupState`.
+    /// Returns the sequence number of the last checkpoint that precedes the backup object number `sequence`. A
+    /// checkpoint is a backup object that stores the whole `BackupState`. Returns 0 if `sequence` is 0.
     ///
-    /// The method `check` must start at a checkpoint. To find out whether offsets are missing between object `sequence`
-    /// and the previous object, call `check` for each object from the returned checkpoint through `sequence`.
+    /// `check` must start at a checkpoint. To check object `sequence` for missing offsets, pass every object from the
+    /// returned checkpoint through `sequence` to `check`.
     package static func checkpoint(before sequence: Int64) -> Int64 {
         max(0, sequence - 1) / BackupSession.checkpointInterval * BackupSession.checkpointInterval
     }

@@ -91,13 +91,13 @@ package struct RestorePlan: Sendable {
     }
 
     /// Returns the first leader epoch of a restored topic that keeps using its remote segments in the source cluster's
-    /// bucket. Returns nil if the epoch would be too close to the largest possible epoch.
+    /// bucket. Returns nil if the epoch would exceed half of `Int32.max`.
     ///
-    /// The result is the restore point's highest epoch plus a multiple of 100,000 (`attachedEpochStep`). The method
-    /// chooses the smallest multiple that puts the result more than 50,000 above `lastStoredEpoch`.
+    /// The result is the restore point's highest epoch plus a positive multiple of 100,000 (`attachedEpochStep`). The
+    /// method chooses the smallest multiple that puts the result more than 50,000 above `lastStoredEpoch`.
     ///
-    /// This coarse rounding lets all nodes compute the same epoch independently. If the source cluster is still
-    /// electing leaders, the nodes can see slightly different values of `lastStoredEpoch`.
+    /// Each node computes the epoch independently. If the source cluster is still electing leaders, the nodes can see
+    /// slightly different values of `lastStoredEpoch`. The coarse rounding lets them reach the same result anyway.
     ///
     /// - Parameter lastStoredEpoch: The highest epoch of the topic's segments in the bucket, including segments that a
     ///   previously restored cluster has uploaded.

@@ -11,8 +11,8 @@ package struct ObjectDamage: Sendable {
     /// The topics that had record batches in the unreadable part of the backup object, in ascending order. The value is
     /// nil if these topics are unknown.
     package let topics: [Identifier]?
-    /// How far the backup had copied each affected log when it wrote the damaged object. A log is affected if it had
-    /// batches in the unreadable part of that object. The dictionary omits a log whose progress is unknown.
+    /// For each log that had batches in the unreadable part of `object`, how far the backup had copied that log just
+    /// after it wrote `object`. A log has no entry if that information is unavailable.
     fileprivate let progress: [LogID: LogProgress]
 
     /// Creates the description of a backup object that is missing or corrupt.
@@ -133,9 +133,9 @@ package struct RestoreSelection: Sendable {
         _ chunks: [ObjectManifest.Chunk], of object: ObjectName, isLast: Bool
     ) throws(BackupError) -> [LostRange] {
         var lost: [LostRange] = []
-        // Each log remembers how many entries of `damages` precede its last readable chunk. If offsets of the log are
-        // missing later, only the subsequent entries can be the cause. Do not count the entry for `object` itself,
-        // because the corrupt part of `object` can come after the chunks that were just read.
+        // `damages` lists the damaged backup objects in order. Whenever a chunk of a log is read, remember how many
+        // damaged objects came before that chunk. These objects cannot explain a later gap in the log. Do not count
+        // `object` itself, because its corrupt part can come after the chunk.
         let earlierCount = damages.count - (damages.last?.object == object ? 1 : 0)
         for chunk in chunks where needs(chunk) {
             guard let log = logs[chunk.log] else { continue }

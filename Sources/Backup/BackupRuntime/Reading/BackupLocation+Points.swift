@@ -149,9 +149,9 @@ extension BackupLocation {
         }
     }
 
-    /// Fails if `time` matches both the restore point `found` and a later restore point. This can happen if the
-    /// backup's clock was set back after `found` was taken, so that the clock showed `time` twice. The error names both
-    /// restore points, because the backup cannot tell whether its clock was correct before or after the change.
+    /// Fails if the requested `time` is ambiguous. Suppose that the backup's clock was set back after the restore point
+    /// `found` was taken. The clock may then have shown `time` twice, so that `time` could also mean a later restore
+    /// point. The backup cannot tell which clock setting was correct, so the error names both restore points.
     ///
     /// - Parameter head: The manifest of the newest backup object to consider. The method examines the clock changes up
     ///   to this object, from newest to oldest.

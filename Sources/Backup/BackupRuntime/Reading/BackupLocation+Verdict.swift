@@ -26,11 +26,11 @@ extension BackupLocation {
     /// this method (docs/design/backup.md).
     ///
     /// - Parameters:
-    ///   - readsRecords: True to read all records, which is the only way to detect corrupt backup objects. If false,
-    ///     the method checks only for missing objects. If an object is missing, it reads the other objects' manifests.
-    ///   - starts: For each log whose older records stay in tiered storage, the first offset that the restore reads
-    ///     from the backup.
-    ///   - onProgress: Receives the size in bytes of each object that has been read.
+    ///   - readsRecords: True to read all records, which is the only way to detect corrupt records in the backup. If
+    ///     false, the method reports only the records that are lost because a backup object is missing.
+    ///   - starts: The first offset that the restore reads from the backup, for each log whose older records stay in
+    ///     tiered storage.
+    ///   - onProgress: Receives the size in bytes of each backup object that has been read.
     package func verdict(
         on source: LocatedPoint, readsRecords: Bool, starts: [LogID: Offset] = [:],
         onProgress: @escaping (Int64) -> Void, then: @escaping Completion<RestoreVerdict>

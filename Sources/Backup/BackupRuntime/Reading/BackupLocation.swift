@@ -16,8 +16,9 @@ package struct ChainListing: Sendable {
     package fileprivate(set) var sizes: [Int64: Int64] = [:]
     /// The first backup object that is missing although later objects exist.
     package fileprivate(set) var missingObject: ObjectName?
-    /// The names of the backup objects that have been recorded as holding the newest restore point, in ascending order.
-    /// The backup records each such name by writing a small `backup-end-*` object.
+    /// The names of the backup objects to which this chain's end pointers refer, in ascending order. An end pointer is
+    /// a small `backup-end-*` object. The backup writes an end pointer to record which object holds the newest restore
+    /// point.
     fileprivate(set) var endPointers: [ObjectName] = []
 
     package var lastSequence: Int64 { sequences.last ?? -1 }

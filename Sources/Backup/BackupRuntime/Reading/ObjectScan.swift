@@ -26,7 +26,8 @@ package struct ScannedObject: Sendable {
 /// Reads consecutive objects of a backup chain (a full backup and its increments) in order, and downloads the next
 /// objects in advance (docs/design/backup.md). Restores and `backup verify` both use this type.
 ///
-/// If a restore needs records from a damaged object, the scan fails. The scan skips all other damaged objects.
+/// If a restore needs records from a damaged object, the scan calls `acceptsLoss`, and fails if the result is false.
+/// The scan skips all other damaged objects.
 ///
 /// The scan also checks that no offsets are missing between one object and the next. This check needs the state of all
 /// backed-up logs (`BackupState`), which only *checkpoint* objects store in full. The scan therefore first reads the
@@ -48,8 +49,8 @@ package final class ObjectScan {
     /// A predicate that receives a range of offsets that is lost because of a damaged backup object. The predicate
     /// returns true if the scan may continue without these offsets.
     package var acceptsLoss: (LostRange) -> Bool = { _ in false }
-    /// Checks that the backup contains all offsets of every restore point. The result covers only the backup objects
-    /// that this scan has returned so far.
+    /// The checker that verifies that the backup contains all offsets of every restore point. So far, the checker has
+    /// seen only the backup objects that this scan has already returned.
     private(set) var coverage = OffsetCoverage()
     private(set) var damages: [ObjectDamage] = []
     private let range: Range<Int64>

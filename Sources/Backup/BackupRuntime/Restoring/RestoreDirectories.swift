@@ -48,8 +48,9 @@ package struct RestoreDirectories: Sendable {
                     "\(directory) is not empty, and a restore never replaces a node's data. Move the "
                         + "directory away, or change log.dirs. \(next)")
             }
-            // Reject a directory that is left over from a different restore, because a node may already have run on it.
-            // Such a directory has a restore progress file, while this node's metadata directory has none.
+            // A restore writes its progress file to the metadata directory first. If this directory has a progress file
+            // but the metadata directory has none, this directory is left over from a different restore. Reject the
+            // directory, because a node may have used it since that restore.
             if !names.isEmpty,
                 !fileSystem.exists(PathName.join(metadataDirectory, RestoreProgress.fileName))
             {

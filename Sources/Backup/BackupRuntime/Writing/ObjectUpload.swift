@@ -20,8 +20,11 @@ extension BackupLocation {
     private static let writeCheckKey = "write-check"
 
     /// Checks that the object store rejects a create-only write if the key already exists. A backup relies on this
-    /// behavior to keep a second backup process from overwriting its objects. Passes nil to `then` if the store rejects
-    /// the write, and otherwise a warning for the user.
+    /// behavior to keep a second backup process from overwriting its objects.
+    ///
+    /// - Parameter then: Receives nil if the store has rejected the write as expected. Receives a warning for the user
+    ///   if the store has accepted the write or has returned a permanent error. Receives a failure if a retriable error
+    ///   persists.
     func checkConditionalWrites(isSecondWrite: Bool = false, then: @escaping Completion<String?>) {
         let content = SharedBytes(utf8: "martlet backup\n")
         retrying({
@@ -119,9 +122,9 @@ extension BackupLocation {
     }
 
     private func deleteEndPointers(before name: ObjectName, then: @escaping Completion<Void>) {
-        // Do not retry a failed request, because a retry would delay the current restore point. This method runs again
-        // after the next restore point. That run deletes the old end pointers (`backup-end-*` objects) that this run
-        // leaves behind.
+        // An end pointer is a small object that names the newest restore point. Do not retry a failed request while
+        // deleting the old end pointers, because a retry would delay the current restore point. This method runs again
+        // after the next restore point, and can delete the remaining pointers then.
         var location = self
         location.retryTimeout = .zero
         location.retrying({

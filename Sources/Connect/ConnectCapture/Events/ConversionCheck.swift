@@ -33,9 +33,9 @@ package struct ConversionCheck {
 
     /// Creates a checker that verifies how the connector converts the column values of `table`.
     ///
-    /// - Parameter reference: Returns an SQL expression with which the database computes a field's expected value as a
-    ///   number. For a date, for example, the number is the days since 1970. Returns nil for a field whose type is not
-    ///   checked.
+    /// - Parameter reference: A function that returns the SQL expression for checking a field, or nil if the field's
+    ///   type is not checked. The expression makes the database return the field's value as a plain number, for example
+    ///   a date as the number of days since 1970.
     package init(_ table: EventTable, reference: (EventField) -> Reference?) {
         self.table = table
         for (position, field) in (table.valueFields + table.keyFields).enumerated()

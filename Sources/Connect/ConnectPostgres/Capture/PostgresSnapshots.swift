@@ -28,9 +28,9 @@ final class PostgresSnapshots: SnapshotSource {
     private var tables: [PostgresCatalog.Table] = []
     private var recentTransactions: [UInt32] = []
     private weak var reader: SnapshotReader?
-    /// True if the task must pause the replication stream until it has written the table rows of `reader` to Kafka.
-    /// This happens when the stream reaches a transaction whose changes are not included in these rows. The rows are
-    /// older than that transaction's events, so they must be written first.
+    /// True if the replication stream has reached a transaction that is newer than the table snapshot in `reader`. The
+    /// task must then pause the stream until it has written the snapshot's rows to Kafka. Otherwise, the old rows would
+    /// follow the transaction's newer change events in the topic.
     private var isOvertaken = false
 
     init(

@@ -31,8 +31,8 @@ final class SnapshotReader: SnapshotPart {
 
     /// How many rows the reader reads from a table. The reader sorts the rows by key only if the limit is `.chunk`.
     enum Limit {
-        /// The default limit. In an incremental snapshot of a table that has a key, the limit is the configured chunk
-        /// size. In all other cases, the whole table is read.
+        /// Read at most one chunk of rows, of the configured chunk size. This limit is the default. It applies only to
+        /// an incremental snapshot of a table that has a key. In all other snapshots, the whole table is read.
         case chunk
         case rows(Int)
         /// The reader reads all rows, so that the table can be compared with its topic. The reader also checks that the

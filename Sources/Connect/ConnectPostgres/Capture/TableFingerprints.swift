@@ -8,20 +8,19 @@ internal import SQLClient
 ///
 /// A fingerprint has three parts:
 ///
-/// - The `definition` part detects that the table or one of its partitions was altered, even if the change was later
-///   reverted. It contains the versions (`xmin`) of the table's rows in the system catalogs. To detect a rename, it
-///   uses the `pg_type` row. It does not use the version of the `pg_class` row, because harmless statements such as
-///   `GRANT` change that version too.
-/// - The `logging` part detects that the stream may have omitted row changes. It contains the table's OID, and the
-///   versions of the catalog rows that add the table to the publication. If a table is renamed and then renamed back,
-///   this part stays the same. `ChangeDecoder` handles that case.
-/// - The `storage` part detects that the table was unlogged for a while. It is the OID of the table's TOAST table. `SET
+/// - `definition` changes when the table or one of its partitions is altered, even if the change is later reverted. It
+///   contains the versions (`xmin`) of the table's rows in the system catalogs. A rename shows in the `pg_type` row.
+///   The version of the `pg_class` row is left out, because harmless statements such as `GRANT` change it too.
+/// - `logging` changes when the stream may have omitted row changes. It contains the table's OID, and the versions of
+///   the catalog rows that add the table to the publication. It misses a table that is renamed and then renamed back,
+///   so `ChangeDecoder` handles that case.
+/// - `storage` changes when the table was unlogged for a while. It is the OID of the table's TOAST table. `SET
 ///   UNLOGGED` and `SET LOGGED` change this OID, but `TRUNCATE`, `VACUUM FULL` and `CLUSTER` do not. This part is
 ///   absent if the publication lists the table by name, because such a table cannot become unlogged.
 ///
-/// If a table is added to the publication during a transaction, the stream omits that transaction's earlier writes to
-/// the table. The `definition` part also changes when such a transaction ends, so that the connector compares the table
-/// with its Kafka topic again.
+/// `definition` covers one more case. A transaction writes to a table, and the table is added to the publication while
+/// that transaction is still open. The stream omits these writes. When the transaction ends, `definition` changes,
+/// which makes the connector compare the table with its Kafka topic again.
 struct TableFingerprints {
     private struct Versions {
         /// The row versions (`xmin`) of the system catalog rows that define the table.

@@ -15,9 +15,8 @@ extension ValueDecoder {
         func ifFinite(_ sql: String) -> String { "CASE WHEN isfinite(\(column)) THEN \(sql) END" }
         let inUTC = "(\(column) AT TIME ZONE 'UTC')"
         switch self {
-        // With decimal.handling.mode=double, a `numeric` column uses the `float64` decoder, and does not reach this
-        // case. `ConversionCheck` does not need to verify such a column, because the `float64` decoder only parses
-        // PostgreSQL's text.
+        // These are the decoders of `numeric` columns. With decimal.handling.mode=double, such a column uses the
+        // `float64` decoder instead. That decoder only parses PostgreSQL's text, so its values need no check.
         case .decimal, .variableScaleDecimal, .decimalText:
             return (.number, "CASE WHEN \(column)::text !~ '[NI]' THEN \(column) END")
         case .money: return (.number, "\(column)::numeric")

@@ -23,8 +23,9 @@ package struct TableCheckTracker: Sendable {
     package struct ComparisonToken: Equatable, Sendable {
         fileprivate let sequence: Int
 
-        /// A special token that marks the result of comparing a table with its topic as provisional. If `record`
-        /// receives this token, the table's status shows the result, but the request for the comparison remains open.
+        /// The token for reporting a provisional result of comparing a table with its topic. Pass this token to
+        /// `TableCheckTracker.record` to show the result in the table's status while the requested comparison stays
+        /// pending.
         package static let intermediate = ComparisonToken(sequence: -1)
     }
 
@@ -98,9 +99,9 @@ package struct TableCheckTracker: Sendable {
     private static let storageDigestLength = 4
     private static let retryDelayMin: Int64 = 1_000
     private static let retryDelayMax: Int64 = 600_000
-    /// Determines the pause between two comparisons of a table with its topic. The pause is the reading time of the
-    /// previous comparison multiplied by this factor. It applies when a recurring event, such as a cascading delete,
-    /// keeps requesting new comparisons.
+    /// Limits how often a table is compared with its topic when a recurring event, such as a cascading delete, keeps
+    /// requesting comparisons. The pause before the next comparison is this factor times the time that the previous
+    /// comparison spent reading. The pause is never shorter than `retryDelayMin`.
     private static let backoffFactor: Int64 = 10
 
     var entries: [String: Entry] = [:]
@@ -108,11 +109,11 @@ package struct TableCheckTracker: Sendable {
     /// at the end. If the connector later captures such a table again, the table's topic lacks the changes that were
     /// made in the meantime.
     var absentTables: [String] = []
-    /// The description of an incident that may have lost change events of any table, such as a table that is not in
-    /// `entries` yet.
+    /// The description of an incident that may have lost change events of all tables. The property is set only if the
+    /// incident occurs while some tables are still missing from `entries`.
     ///
-    /// The property is set only if the incident occurs while `entries` is incomplete. When `update` adds the missing
-    /// tables, it records the incident for these tables too, and resets the property to nil.
+    /// When `update` adds the missing tables, it records the incident for these tables too, and resets the property to
+    /// nil.
     var unlistedLoss: String?
     /// The ID that the connector puts into the headers of its events, or nil if the task has never connected to the
     /// database.

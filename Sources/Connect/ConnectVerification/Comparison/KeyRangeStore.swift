@@ -32,8 +32,10 @@ final class KeyRangeStore {
 
     private let bufferBytes: Int
     private let makeFile: TemporaryFileFactory
-    /// The stored table rows and topic records, divided into hash buckets by key. For bucket `n`, the list at index `2
-    /// * n` has the table rows, and the list at index `2 * n + 1` has the topic records.
+    /// The stored table rows and topic records, divided into hash buckets by key. Bucket `n` has two lists:
+    ///
+    /// - `lists[2 * n]` has the table rows.
+    /// - `lists[2 * n + 1]` has the topic records.
     private var lists: [VersionList]
     private var file: (any File)?
     private var fileSize: Int64 = 0

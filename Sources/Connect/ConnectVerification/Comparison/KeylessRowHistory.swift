@@ -14,11 +14,11 @@ struct KeylessRowHistory {
     /// to the topic before the table scan. The events are applied in offset order. An insert adds 1. A delete subtracts
     /// 1, but never makes the number negative.
     private var copiesInOffsetOrder: Int64 = 0
-    /// The number of this row's insert events minus the number of its delete events, counting only the events from
-    /// before the table scan.
+    /// The number of insert events minus the number of delete events for this row. Only the events from before the
+    /// table scan are counted.
     ///
-    /// This value replaces `copiesInOffsetOrder` if the events are in several partitions, because the order of the
-    /// events is then unknown.
+    /// If the events are in several partitions, their order is unknown. `copiesInTopic` then uses this sum, which does
+    /// not depend on the order.
     private var sum: Int64 = 0
     private var firstPartition: Int?
     private var isInSeveralPartitions = false

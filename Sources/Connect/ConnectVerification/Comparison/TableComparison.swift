@@ -16,8 +16,8 @@ package final class TableComparison {
         /// What the topic contains for this key.
         ///
         /// - `count` is the number of rows with this key that the table should have, according to the topic.
-        /// - `payload` is the encoded form of the key's latest insert or update record. It is meaningful only if the
-        ///   table has fewer than `count` rows with the key.
+        /// - `payload` is the encoded form of the key's latest insert or update record. Use it only if the table lacks
+        ///   a row with this key that the topic has. In other cases, it can be empty or outdated.
         package let inTopic: (count: Int64, payload: [UInt8])
         package let key: RowKey
     }
@@ -39,9 +39,10 @@ package final class TableComparison {
 
     private struct KeyState {
         var history: KeyHistory
-        /// Counts the table's rows that have this key. In a table without a primary key, the whole row serves as the
-        /// key, so several rows can have the same key. For such a table, `copies` also counts how many of these rows
-        /// should exist according to the topic's events.
+        /// The number of rows in the table that have this key.
+        ///
+        /// In a table without a primary key, the whole row serves as the key, so identical rows share a key. For such a
+        /// table, this value also stores the expected number of rows, which is computed from the topic's events.
         var copies = KeylessRowHistory()
         var rowPayload: [UInt8] = []
         var recordPayload: [UInt8] = []
@@ -143,12 +144,12 @@ package final class TableComparison {
         }
     }
 
-    /// Returns true if comparing a group of related tables and topics can still prove that they differ. `group` is the
-    /// index of the group.
+    /// Returns true if the comparison of a group can still prove that its tables and topics differ. A group is a topic
+    /// with all tables that are routed to it, or a table with all topics that are written to it. `group` is the group's
+    /// index.
     ///
-    /// A mismatch proves nothing if it has a harmless explanation. For example, a row can be missing from the topic
-    /// because its record has expired. The result is false if such an explanation exists for every kind of mismatch, or
-    /// if the comparison of the group was abandoned.
+    /// Returns false if the group's comparison was abandoned. Also returns false if every kind of mismatch already has
+    /// a harmless explanation. For example, expired records explain why a row is missing from the topic.
     package func canFindDifferences(in group: Int) -> Bool {
         !groups[group].result.isAbandoned
             && groups[group].explanations.count < TableComparisonResult.Finding.allCases.count

@@ -37,13 +37,14 @@ extension RecordLayout {
 
     /// Converts the record value `target` into the value of a delete record.
     ///
-    /// The method compares two sample records, an insert and a delete of the same row. Where a field differs between
-    /// the samples, the method copies the field from the sample delete to `target`. It never adds a field or changes a
-    /// field's type, because `target` may have an older schema.
+    /// The method learns what a delete looks like from two sample records: an insert and a delete of the same sample
+    /// row. It finds the fields in which the two samples differ, and copies these fields from the sample delete to
+    /// `target`. It never adds a field or changes a field's type, because `target` may have an older schema.
     ///
     /// - Parameter change: The values of the sample insert and the sample delete.
-    /// - Parameter rows: `sample` is the hash of the sample row, and `deleted` is the row to delete. If a field to copy
-    ///   contains the whole sample row, as Debezium's `before` field does, the method writes `deleted` instead.
+    /// - Parameter rows: `sample` is the hash of the sample row, and `deleted` is the row to delete. A field of the
+    ///   sample delete can contain the whole sample row, as Debezium's `before` field does. In `target`, the method
+    ///   sets such a field to `deleted`.
     private static func applying(
         _ change: (write: Value, delete: Value), to target: Value,
         rows: (sample: ValueDigest, deleted: Value)
@@ -54,8 +55,8 @@ extension RecordLayout {
                 ValueDigest(new) != ValueDigest(written)
             else { continue }
             if ValueDigest(new) == rows.sample {
-                // This field holds the whole deleted row, like Debezium's `before` field. `new` comes from an example
-                // delete record and contains only an example row, so use the row that is really being deleted.
+                // In the sample delete, this field holds the whole sample row, as Debezium's `before` field does.
+                // Copying the field would name the wrong row, so write the row that is really being deleted.
                 changes[name] = rows.deleted
             } else if new.namedFields != nil {
                 changes[name] = applying((written, new), to: old, rows: rows)

@@ -114,8 +114,8 @@ package struct RecordLayout {
     /// without decoding the records.
     ///
     /// - Parameter event: The snapshot event that was used to create this `RecordLayout`.
-    /// - Returns: The index, or nil if the row's bytes in an encoded record cannot be separated from the change event's
-    ///   metadata.
+    /// - Returns: The index. Nil if the table has no key, or if the row's bytes in an encoded record cannot be
+    ///   separated from the change event's metadata.
     package func makeIndex(event: ConnectRecord, pipeline: some EventPipeline, keysMax: Int)
         throws(ConnectError) -> EncodedRowIndex?
     {
@@ -135,9 +135,9 @@ package struct RecordLayout {
                 EncodedRowIndex.row(in: $0, before: terminator)
             }
         }
-        // Check that the converter really encodes the row before `source.version`. `rows` holds the encoded bytes that
-        // precede `source.version`, for two events with different rows. If the row comes first, `rows[0]` and `rows[1]`
-        // must differ.
+        // Check that the converter really writes the row before the version string. `rows` holds the bytes before that
+        // string, for two events that have different rows. If these bytes are equal, they do not contain the row, and
+        // the index cannot be used.
         return rows[0] == rows[1] ? nil : EncodedRowIndex(terminator: terminator, keysMax: keysMax)
     }
 
@@ -233,9 +233,9 @@ package struct RecordLayout {
         deletionMarkers = (operations.isEmpty ? markers : operations).map(DeletionMarker.init)
     }
 
-    /// Tests this `RecordLayout`'s rules for reading records. The test uses `samples`, which are the records of known
-    /// inserts, updates and deletes. Throws if the rules misread a sample, for example if they do not recognize a
-    /// delete.
+    /// Checks that this `RecordLayout` interprets the records in `samples` correctly. These records come from known
+    /// inserts, updates and deletes. Throws if a record is misinterpreted, for example if a delete is not recognized as
+    /// a delete.
     private func checkSamples() throws(ConnectError) {
         let key = writtenKey(of: samples.snapshot)
         // `samples` has three records for the same row: one from a snapshot, one from an insert and one from an update.

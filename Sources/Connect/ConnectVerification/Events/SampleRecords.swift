@@ -32,8 +32,8 @@ struct SampleRecords {
     let snapshot: ConnectRecord
     let update: ConnectRecord
     let original: Changes
-    /// A variant of `original` that inserts and deletes the same row. Only the metadata of the change events differs:
-    /// their time and their position in the database's log.
+    /// The insert and delete records of the same table row as in `original`, but with different change event metadata.
+    /// The time, the position in the database's log, the transaction and the header `__debezium.context.runId` differ.
     let withOtherMetadata: Changes
     let withOtherRow: Changes
     /// Three variants of the sample insert record `original.create`. They are built with a different connector name, a

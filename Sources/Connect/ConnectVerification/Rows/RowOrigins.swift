@@ -6,8 +6,8 @@ package struct TopicRecordOrigin: Equatable {
     let timestamp: Int64
     /// True if the record was written around the time of the table scan, so that the scan may not have seen its change.
     let isInWindow: Bool
-    /// True if this record is an insert or an update that another producer may have written. Such a record counts as
-    /// this connector's own only if it identifies both this connector and one of the compared tables.
+    /// True if this record is an insert or an update that another producer may have written. The value is false if the
+    /// record comes from one of the compared tables and has this connector's `WriterID` in a header.
     package var mayBeForeign = false
 
     package init(partition: Int, offset: Int64, timestamp: Int64, isInWindow: Bool) {

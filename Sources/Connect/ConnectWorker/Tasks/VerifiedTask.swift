@@ -9,11 +9,13 @@ private import Synchronization
 /// that write the row to the topic or delete the row from the topic.
 struct Correction {
     var records: [ProducerRecord]
-    /// The hash of the row to correct. If the table has no key, the capture task uses this hash to check whether the
+    /// The hash of the row to correct, if the table has no key. The capture task uses this hash to check whether the
     /// row has changed since the repair of the topic began. If the row has changed, the task discards `records`.
     ///
-    /// The hash is nil if the row is in the topic but not in the table. In that case, `records` contains only
-    /// deletions. These deletions are correct even if the table changes during the repair, so they need no check.
+    /// The hash is nil in two cases:
+    /// - The table has a key. The task then checks the record's key instead.
+    /// - The table has no key, and the row is in the topic but not in the table. `records` then contains only delete
+    ///   events. These events are correct even if the row changes during the repair, so they need no such check.
     var rowHash: Int?
 }
 

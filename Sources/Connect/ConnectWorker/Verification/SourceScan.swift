@@ -236,9 +236,9 @@ final class SourceScan {
             guard repair?.keys.mayContain(row.key) != false else { return }
             let payload = repair == nil ? [] : Correction(record, for: event).payload
             try session.comparison.add(row, to: group, payload: payload)
-            // The current row has the same key as an earlier row. The scan skipped the earlier row, because it matched
-            // its record in the topic. The comparison reports a duplicate key only if it receives two rows, so add the
-            // current row again in place of the earlier row. Only the key matters for that report.
+            // An earlier row has the same key as the current row. That earlier row matched its record in the topic, so
+            // the scan did not pass it to the comparison. However, the comparison must receive two rows to report a
+            // duplicate key. Add the current row a second time to trigger that report.
             if verdict == .duplicatesMatchedRow { try session.comparison.add(row, to: group) }
         }
         // The scan converts rows in the same way as the task does. If the conversion loses a column value, the value is

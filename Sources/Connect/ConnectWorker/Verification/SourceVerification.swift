@@ -137,9 +137,9 @@ final class SourceVerification {
         try reader.markLogPosition()
         var scope = SourceScan.RepairScope(indexes: scan.indexes)
         if session.task == nil {
-            // The connector's task is not running on this worker, and might not be running at all. In that case,
+            // The connector's task is not running on this worker. If no other worker runs the task either,
             // `waitUntilMarkIsReached` below would wait in vain for the task to catch up with the database. So compare
-            // the tables with their topics first, and wait only if this comparison finds a difference.
+            // the tables with their topics first, and wait only if they differ.
             try scan.readNewRecords()
             let results = try session.compareTablesWithTopics()
             guard results.contains(where: \.hasFindings) else { return (results, scope) }

@@ -13,9 +13,10 @@ extension LogDirectory {
     /// has made the log files ready for Kafka. Call this method before the first change to a log, and before the clean
     /// shutdown marker is removed.
     ///
-    /// If the subdirectory exists at startup and the write-ahead journal is missing or corrupt, the broker assumes that
-    /// records may have been lost. That would be a false alarm if the previous process stopped cleanly or used no
-    /// journal. In those two cases, this method first replaces a missing or corrupt journal with an empty journal.
+    /// A broker that starts and finds the subdirectory expects a valid write-ahead journal. If the journal is missing
+    /// or corrupt, the broker assumes that records may have been lost. But no records can be lost if the previous
+    /// process stopped cleanly or had the journal disabled. To avoid a false alarm in those two cases, this method
+    /// first creates an empty journal if there is no valid journal.
     ///
     /// - Parameter salt: A random value for the header of a new journal.
     public func createGuard(salt: @autoclosure () -> UInt32) throws(LogError) {

@@ -125,10 +125,9 @@ public struct JournalFile: Sendable {
 
     /// Returns the header to write when the journal is emptied.
     ///
-    /// Normally, the result is `empty` with the `initializedBytes` of the current header. That value says how much of
-    /// the journal's ring buffer has already been written. Keeping the value lets the file keep its size, so that the
-    /// file does not have to grow again. If the journal is damaged, or if its capacity or format has changed, the
-    /// result is `empty` unchanged.
+    /// Normally the journal file keeps its size, so that it does not have to grow again. The result is then a copy of
+    /// `empty` in which `initializedBytes` (how much of the file has been written) keeps its current value. If the
+    /// journal is damaged, or if its capacity or format has changed, this method returns `empty` itself.
     ///
     /// - Parameter empty: The header of an empty journal. It has a new random salt, so the old entries that remain in
     ///   the file are invalid under this header.
@@ -140,9 +139,9 @@ public struct JournalFile: Sendable {
         else { return empty }
         var kept = empty
         kept.initializedBytes = header.initializedBytes
-        // Check that the next startup will see an empty, undamaged journal if the old ring buffer stays in the file.
-        // The scan above does not prove this, because it used the old header. With the new header (`kept`), a scan
-        // starts at a different position.
+        // The old entries stay in the file. Read the file as the next startup would, with the new header `kept`, and
+        // check that the journal appears empty and undamaged. The `guard` above does not prove this, because it reads
+        // with the old header, which starts the reading at a different position.
         var hasGroups = false
         return try forEachGroup(under: kept) { _ in hasGroups = true } || hasGroups ? empty : kept
     }

@@ -26,11 +26,10 @@ public struct JournalReplay: Sendable {
             case conflict
         }
 
-        /// Identifies the partition log to which the replay could not write the journal entries. The value is taken
-        /// from these entries.
+        /// The partition log to which the journal entries belong, as the entries themselves identify it.
         ///
-        /// The value includes the log's generation, which counts the log's truncations. If the entries have different
-        /// generations, the value has the highest generation.
+        /// Each entry also stores the log's generation, which counts the log's truncations. If the entries have
+        /// different generations, `source` has the highest generation.
         public internal(set) var source: JournalEntry.Source
         public internal(set) var offsets: Range<Offset>
         public let cause: Cause

@@ -6,10 +6,11 @@ public enum SetAsideImpact: String, Hashable, Sendable, CaseIterable {
     /// In the other cases of this enum, the `SetAsideEntry` preserves data that was removed from a log. In this case
     /// there is no data to preserve, so the entry only reports the loss.
     case lost
-    /// The partition may have lost committed data. The node chooses this case in two situations:
+    /// The partition may have lost committed data. Removed records get this assessment in these situations:
     ///
-    /// - There is evidence that the removed records were committed.
-    /// - An unclean leader election may have caused the removal of the records.
+    /// - There is evidence that the records were committed.
+    /// - The leader may lack committed records, for example after an unclean leader election.
+    /// - The stored assessment of the records has been lost.
     case committed
     /// The node cannot prove that the records were uncommitted. This is normal after a leader crashes while it has
     /// unacknowledged writes.

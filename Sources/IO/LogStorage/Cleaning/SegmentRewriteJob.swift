@@ -110,12 +110,12 @@ public final class SegmentRewriteJob: Sendable {
             do throws(LogError) {
                 if case .ready(let group, _) = try outcome.get() {
                     state.isSwapPrepared = true
-                    // Record in the log's manifest file that the old segments are about to be replaced. Without this
-                    // entry, recovery after a crash would mistake the replacement for data loss.
+                    // Record in the log's manifest file that the old segments are about to be replaced. Otherwise
+                    // recovery after a crash would mistake the replacement for data loss.
                     //
-                    // A repair that only restores lost records (`group.producers` is non-nil) needs no such entry,
-                    // because it changes no bytes that are already synced. If a crash interrupts that repair, the
-                    // records are still lost, and recovery must report the loss.
+                    // Skip this step if the new segment only restores lost records (`group.producers` is non-nil). Such
+                    // a repair changes no synced bytes. If a crash interrupts it, the records are still lost, so
+                    // recovery is right to report a loss.
                     if group.producers == nil { try manifest.beginSwap(of: group.offsets) }
                     try group.prepareSwap(on: fileSystem)
                 }

@@ -23,7 +23,7 @@ public struct OfflineHandOver {
     public enum Outcome: Sendable {
         case alreadyReady
         /// Apache Kafka can now start on the directory. `accepted` lists the data losses that were found in the
-        /// directory and that the operator has accepted (see `acceptsLoss`).
+        /// directory. The operator has agreed to these losses (see `acceptsLoss`).
         case ready(restoredLogCount: Int, accepted: [HandOverObstacle])
         /// The directory is not ready for Apache Kafka. The subdirectory that prevents Kafka from starting
         /// (`KafkaGuard`) therefore stays in place. The journal and the checkpoint files are also kept, so that a
@@ -249,8 +249,9 @@ public struct OfflineHandOver {
         }
     }
 
-    /// Moves all stray logs into the set-aside store, where an operator can still recover their records. A log is stray
-    /// if its replica is not assigned to this broker, but nobody has requested its deletion.
+    /// Moves all stray logs into the `SetAsideStore`, which keeps removed records on disk so that an operator can
+    /// recover them. A log is stray if its replica is not assigned to this broker, but nobody has requested its
+    /// deletion.
     ///
     /// The move is necessary because Apache Kafka opens stray logs at startup. If a stray log has a partly written
     /// file, Kafka takes the whole log directory offline.

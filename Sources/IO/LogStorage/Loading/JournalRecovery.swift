@@ -61,13 +61,12 @@ public struct JournalRecovery: Sendable {
                 continue
             }
             if log.cause == .noManifest {
-                // Skip the journal entries if the log already has their records, or if the entries belong to an earlier
-                // topic with the same name.
+                // Ignore the journal entries if the log already has their records. Also ignore them if their topic ID
+                // differs from the log's topic ID, because they then belong to an earlier topic with the same name.
                 //
-                // A log syncs its topic ID before it writes its first journal entry. If the log's directory has no
-                // topic ID, the entries are therefore assumed to belong to an earlier topic. The exception is a
-                // partition that had records according to the checkpoint files. Its entries are assumed to belong to
-                // this log.
+                // If the log's directory has no topic ID, assume an earlier topic too, because a log syncs its topic ID
+                // before its first journal entry. But if the checkpoint files show that the partition had records,
+                // assume that the journal entries belong to this log.
                 guard recoveryPoints[name] ?? .zero < end,
                     try topicID(ofLogAt: path).map({ $0 == log.source.topicID }) ?? isCheckpointed,
                     try !ReadOnlyLog(in: path, on: fileSystem).reaches(end)

@@ -49,9 +49,9 @@ extension LogLoader {
             // truncated from this segment go into a new file in that directory. The later segments are moved there
             // whole.
             //
-            // Each file is named after an offset, and the names must be distinct. The new file normally uses the
-            // truncation offset (`point.offset`). In a corrupt log, a moved segment can have that same offset as its
-            // name. The new file then uses a lower offset.
+            // Each file is named after an offset. The new file is normally named after `point.offset`. In a corrupt
+            // log, a moved segment can start at or below that offset. To keep the names distinct, the new file is then
+            // named after an offset below the first moved segment's base offset.
             let first = max(
                 point.segment,
                 min(point.offset, moved.first.map { $0.baseOffset - 1 } ?? point.offset))

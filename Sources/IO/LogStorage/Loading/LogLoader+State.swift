@@ -214,9 +214,9 @@ extension LogLoader {
     /// broker does not store which batches are corrupt. Without this step, a broker that restarts before the repair
     /// would consider the log intact and join the ISR.
     ///
-    /// This method ignores the segments that lie entirely below the current recovery point. Compaction may have
-    /// rewritten these segments, and a compacted segment must stay below the recovery point. Apache Kafka does not
-    /// verify these segments at startup either.
+    /// This method ignores a segment if the segment's `nextOffset` is below the current recovery point. Such a segment
+    /// may have been compacted, and the recovery point must not move back into compacted segments. Apache Kafka does
+    /// not verify these segments at startup either.
     private func lowerRecoveryPointToCorruption() {
         guard policy == .keep else { return }
         let corruption = local.segments.lazy.filter { $0.nextOffset >= log.recoveryPoint }
@@ -233,10 +233,10 @@ extension LogLoader {
         let findings = Dictionary(
             uniqueKeysWithValues: examined.map { ($0.segment.baseOffset, $0) })
         // The producer state is restored by replaying the batches from `replayStart` on. `replayStart` lies after every
-        // missing segment and every unconfirmed offset gap.
+        // missing segment, and after every offset gap that might be a lost segment.
         //
-        // Earlier, log recovery scanned some batches and removed their transaction index entries. The replay restores
-        // only the entries from `replayStart` on. If the scan of a segment began below `replayStart`, rebuild that
+        // Log recovery has removed the transaction index entries of the batches that it scanned. The replay restores
+        // only the entries from `replayStart` on. So if recovery scanned a segment below `replayStart`, rebuild that
         // segment's transaction index before the replay.
         let replayStart = max(
             tailStart, local.segments.last(where: \.isMissing)?.nextOffset ?? .zero,

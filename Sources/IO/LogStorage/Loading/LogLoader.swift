@@ -92,8 +92,9 @@ struct LogLoader {
     private func hadManifest(_ names: [String]) -> Bool {
         guard history.expectsManifest, names.contains(where: { SegmentFileName($0)?.kind == .log })
         else { return false }
-        // A missing manifest file always counts as evidence. A file that exists but is invalid counts only if the log
-        // has been flushed, because a power failure before the first flush can also leave an invalid file.
+        // This log is expected to have a manifest file. If the file is missing, assume that it was synced and then
+        // lost. If the file exists but is invalid, assume that it was synced only if the log has been flushed. Before
+        // the first flush, a power failure can leave an invalid file that was never synced.
         let wasFlushed = max(history.recoveryPoint, salvage?.highWatermark ?? .zero) > .zero
         return wasFlushed || !names.contains(ManifestFile.name)
     }

@@ -326,11 +326,10 @@ struct LogScanner {
         return try isZeroed(firstPart)
     }
 
-    /// Returns true if the file has a disk sector that contains only zeros between the start of the current batch and
-    /// the position `end`.
+    /// Returns true if a disk sector between the start of the current batch and the position `end` contains only zeros.
     ///
-    /// The batch usually starts in the middle of a sector. In that first sector, only the batch's own bytes are
-    /// checked. The first sector is skipped entirely if it ends before the end of the batch's length field.
+    /// The batch usually starts in the middle of a sector. In that first sector, the method checks only the batch's own
+    /// bytes. It skips the first sector if these bytes do not include the batch's whole length field.
     private func hasZeroedSector(upTo end: Int) throws(LogError) -> Bool {
         var part = point.position..<Self.sectorEnd(after: point.position)
         while part.upperBound <= end {
@@ -343,12 +342,11 @@ struct LogScanner {
     /// Returns true if a power failure can explain why the batch is invalid. There are two signs of a power failure:
     ///
     /// - The file ends within the batch.
-    /// - Between the batch's start and `end`, a disk sector or a part of a sector reads as zeros, as if it was never
-    ///   written.
+    /// - Between the batch's start and `end`, all or part of a disk sector reads as zeros, as if it was never written.
     ///
-    /// Another possible cause is a single flipped bit, which the scanner can find by using the batch's CRC. The method
-    /// checks for fully zeroed sectors first, because the CRC can point to a flipped bit by coincidence. In a batch of
-    /// one megabyte, this happens for about one in 500 zeroed sectors.
+    /// The method returns false if the batch's CRC indicates a single flipped bit. However, a zeroed sector can give
+    /// the same CRC result by coincidence (about one time in 500 for a batch of one megabyte). The method therefore
+    /// looks for fully zeroed sectors before it considers a flipped bit.
     private func isTornWrite(
         _ repair: BatchHeaderRepair, _ patch: BatchHeaderRepair.Patch?, upTo end: Int
     ) throws(LogError) -> Bool {

@@ -68,8 +68,8 @@ struct JournalProgress {
     }
 
     var current = Counts()
-    /// How many of the changes counted in `current` have been synced. Each flush request takes a snapshot of `current`.
-    /// When the flush completes, `synced` advances to that snapshot.
+    /// The value that `current` had when the latest completed flush was requested. The journal commits and the failed
+    /// appends that this value counts have been synced to the segment files.
     private(set) var synced = Counts()
     /// The position in the log up to which the journal has made the batches durable. The value is nil if the journal
     /// has made no batch durable since the log's last truncation.
@@ -150,8 +150,8 @@ struct FlushState {
         waitingForCheckpoint.removeAll { file in request.files.contains { $0 === file } }
     }
 
-    /// Updates this state after the log was truncated to `end`. Lowers `lastMarkerEnd` and the end offsets of the files
-    /// in `waiting` to `end`, if they are higher.
+    /// Lowers the offsets in this flush state to at most `end`, after the log was truncated to `end`. These offsets are
+    /// the end of the last transaction marker, and the end of the data in each file that is waiting for a sync.
     mutating func capEndOffsets(to end: Offset) {
         lastMarkerEnd = min(lastMarkerEnd, end)
         waiting = waiting.map { (min($0.end, end), $0.file) }

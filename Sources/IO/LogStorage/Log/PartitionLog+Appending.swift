@@ -147,10 +147,10 @@ extension PartitionLog {
                 try write(bytes[written..<written + runBytes], headers[run])
                 written += runBytes
                 try roll(before: header, now: now)
-                // Before this write, the offset gap in these batches was recorded in the log's manifest file, so that
-                // recovery does not treat the gap as damage. Record the gap again, because the segment roll may have
-                // flushed the log. If that was the first flush after a truncation, the flush has removed all gaps
-                // beyond the log end offset from the manifest.
+                // If these batches have an offset gap, the log's manifest file must list the gap. Otherwise recovery
+                // would treat it as damage. The gap is normally listed already, but the segment roll may have flushed
+                // the log. The first flush after a truncation removes all gaps beyond the log end offset from the
+                // manifest. So record the gap again.
                 if let endAfterGap { try permitGap(beforeBatchEndingAt: endAfterGap) }
                 run = index..<index
                 runBytes = 0

@@ -13,13 +13,14 @@ extension PartitionLog {
     /// The maximum number of batches whose epochs are repaired.
     private static let repairedEpochsMax = 64
 
-    /// Lowers the leader epochs of the log's last batches if these epochs are higher than `current` and may be corrupt.
-    /// Without this repair, the leader would reject every fetch from this replica. The batches get the log's latest
-    /// epoch that is at most `current`. Returns true if a batch was changed.
+    /// Repairs corrupt leader epochs in the log's last batches. Returns true if a batch was changed.
     ///
-    /// Changing the epochs can hide that this log has diverged from the leader's log. If the partition has other
-    /// replicas, this method therefore first marks the batches as unreliable. That mark makes a follower copy its log
-    /// from the leader again.
+    /// An epoch counts as corrupt if it is higher than `current`, and neither the log's manifest file nor the leader
+    /// epoch checkpoint confirms it. With such an epoch, the leader would reject every fetch from this replica. This
+    /// method replaces the epoch with the log's latest epoch that is at most `current`.
+    ///
+    /// The new epoch could hide that this log has diverged from the leader's log. So if the partition has other
+    /// replicas, this method first calls `markUnreliable`, which makes a follower copy its log from the leader again.
     ///
     /// - Parameter current: The partition's leader epoch in the cluster metadata.
     /// - Parameter isPermitted: Receives the offsets of the batches before they change. Returns false to prevent the

@@ -106,8 +106,8 @@ extension PartitionLog {
     }
 
     /// Calls `write`, which updates the log's manifest file (the list of the log's expected segments and batches). If
-    /// `write` fails, this method stores the error, and `prepareCheckpoint` throws the error later. Reporting the error
-    /// late is safe, because the log's records do not depend on this update.
+    /// `write` fails with an error other than "file not found", this method stores the error, and `prepareCheckpoint`
+    /// throws it later. Reporting the error late is safe, because the log's records do not depend on this update.
     private func deferringFailure(_ write: () throws(LogError) -> Void) {
         do throws(LogError) {
             try write()
@@ -120,9 +120,9 @@ extension PartitionLog {
 
     /// Prepares the deletion of the segments before `next`. Returns the paths that must be synced before the deletion.
     ///
-    /// The segment `next` may exist only in memory. This method then creates the log's files, because a restart needs
-    /// them to restore the log end offset and the producer state. It also writes the leader epoch checkpoint, which a
-    /// restart needs if the log has no records left.
+    /// If the segment `next` exists only in memory, the deletion would leave no segment on disk. In that case, this
+    /// method creates the log's files and writes the leader epoch checkpoint. A restart needs these files to restore
+    /// the log end offset, the producer state and the leader epochs.
     func prepareRemoval(before next: Segment) throws(LogError) -> [SyncPath] {
         guard !next.isOnDisk else { return [] }
         try createFiles()
@@ -188,9 +188,9 @@ extension PartitionLog {
     private var needsSnapshotAtClose: Bool {
         if active.size > 0 { return true }
         // The active segment is empty, so the producer snapshot would be at that segment's base offset. Such a snapshot
-        // must reflect all earlier records. Write it only if the log lacks no records and the producer state has
-        // reached the log end offset. The producer state can be behind if the log rolled to a higher offset and the
-        // next append failed.
+        // must reflect all earlier records. Write the snapshot only if the log is known to be complete, and the
+        // producer state has reached the log end offset. The producer state can be behind if the log rolled to a higher
+        // offset and the next append failed.
         return size > 0 && health.missingRanges.isEmpty && !needsGapConfirmation
             && producers?.mapEndOffset == logEndOffset
     }

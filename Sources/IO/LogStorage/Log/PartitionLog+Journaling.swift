@@ -148,12 +148,12 @@ extension PartitionLog {
         flushState.journal.durablePoint = nil
     }
 
-    /// The pending write that records a completed flush in the log's manifest file. The value is nil if the log is
-    /// closed or has no directory yet.
+    /// An object with which any thread can record a completed flush in the log's manifest file. The value is nil if the
+    /// log is closed or has no directory yet.
     ///
-    /// After a flush whose request had `defersManifestWrite` set, the caller must perform this write and then sync the
-    /// manifest file. If callers skipped the sync, the kernel would later write back the manifest files of all logs in
-    /// one burst of disk I/O.
+    /// After a flush with `defersManifestWrite`, the caller must call `write` on this object, and then sync the
+    /// manifest file. Without that sync, the kernel would later write back the manifest files of all logs in one burst
+    /// of disk I/O.
     public var manifestUpdate: ManifestUpdate? {
         isOnDisk ? ManifestUpdate(manifest: local.manifest, directory: directory) : nil
     }
@@ -164,12 +164,13 @@ public struct ManifestUpdate: Sendable {
     let manifest: ManifestFile
     let directory: String
 
-    /// Updates the manifest file to show that a flush of the log has completed. Blocks on disk I/O.
+    /// Writes to the log's manifest file how far the latest flush has synced the log. Blocks on disk I/O.
     ///
-    /// The method skips the update if the log has already written the manifest file since the flush, or if the log's
-    /// directory has been renamed since the flush.
+    /// Writes nothing if the log has itself written the manifest file after that flush, or if the log was closed or
+    /// renamed after that flush.
     ///
-    /// - Returns: The sync that the caller must perform next, or nil if the manifest file is already durable.
+    /// - Returns: A request to sync the manifest file, which the caller must execute next. Nil if the manifest file is
+    ///   already durable.
     public func write() throws(LogError) -> ManifestSync? {
         try manifest.writeDeferredHead()
         return prepareSync()

@@ -48,8 +48,9 @@ extension PartitionLog {
     }
 
     /// The corrupt offset ranges that the log scrubber (the background task that verifies logs) is checking or
-    /// repairing. The log only stores the ranges that the broker sets here. Reading this property is cheaper than
-    /// reading `health`, which examines the log's segments.
+    /// repairing. The broker sets this property, and the log never adds a range by itself.
+    ///
+    /// Reading this property is cheaper than reading `health`, which examines the log's segments.
     public var corruptRanges: [CorruptRange] {
         get { local.corruptRanges }
         set { local.corruptRanges = newValue }
@@ -213,9 +214,9 @@ extension PartitionLog {
     public func setNeedsRebuild(_ needsRebuild: Bool) throws(LogError) {
         guard self.needsRebuild != needsRebuild else { return }
         local.manifest.edit { $0.needsRebuild = needsRebuild }
-        // Write `needsRebuild` to the manifest file. On a full disk this write can fail, and a crash would then lose
-        // the new value. That is safe: the log needs a rebuild only after the follower has appended a batch that skips
-        // offsets. Such an append writes the manifest file again, including `needsRebuild`.
+        // Write `needsRebuild` to the manifest file. On a full disk, the write can fail without an error, which is
+        // safe. The flag matters only after the follower has appended a batch that skips offsets, and that append
+        // writes the whole manifest again, including the flag.
         if isOnDisk { try local.storeManifestIfPossible(by: .now) }
     }
 
@@ -268,9 +269,9 @@ extension PartitionLog {
             base > logEndOffset || !local.manifest.isDurable
                 || head.unlistedEnd >= base && active.size > 0
         else { return }
-        // Recovery does not check for missing batches below the offset `unlistedEnd`. If the active segment lies
-        // entirely below that offset, sync the segment before the roll. Otherwise, a power failure could lose the
-        // segment's last batches, and recovery would not notice the loss.
+        // Sync the active segment if it lies entirely below `unlistedEnd`. Below that offset, recovery accepts every
+        // offset gap as valid. Without the sync, a power failure could lose the segment's last batches, and recovery
+        // would not notice the loss.
         if head.unlistedEnd >= base { try complete(prepareFlush()) }
         if base > logEndOffset { local.manifest.edit { $0.unlistedEnd = base } }
         try local.storeManifestIfPossible(by: .now)

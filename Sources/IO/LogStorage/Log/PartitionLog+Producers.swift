@@ -284,8 +284,8 @@ extension PartitionLog {
         guard isOnDisk, !lacksProducerState, let inherited = source.producers,
             producers?.inheritProducers(of: inherited, below: source.logStartOffset) == true
         else { return }
-        // The copied producer state is only in memory so far. After a restart, recovery may rebuild the producer state
-        // from the snapshot at the start of the active segment. Write the copied state to that snapshot too.
+        // The state that this log has just taken from `source` is only in memory. After a restart, recovery may load
+        // the producer snapshot at the start of the active segment, so add the new state to that snapshot too.
         let base = active.baseOffset
         var table = try producerState(before: active, now: now)
         table.moveEndOffset(at: base)

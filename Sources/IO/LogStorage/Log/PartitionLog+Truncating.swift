@@ -32,9 +32,9 @@ extension PartitionLog {
     public func prepareTruncation(to offset: Offset) throws(LogError) -> ManifestSync? {
         guard isOnDisk, offset < logEndOffset, offset >= segments[0].baseOffset else { return nil }
         let span = try remainingSpans(afterTruncatingTo: offset).spans.last
-        // If the log would end below its start offset, return nil and leave all the work to `truncate`. Otherwise the
-        // code below would lower the log start offset in the manifest file. If the caller then never called `truncate`,
-        // the deleted records below the old log start offset would become visible again.
+        // Leave all the work to `truncate` if the truncation goes below the log start offset. For such a truncation,
+        // the code below would lower the log start offset in the manifest file. That is unsafe, because the caller
+        // might never call `truncate`. Records that were already deleted would then become visible again.
         guard span.end.offset >= logStartOffset else { return nil }
         try endCleaning()
         try withdrawClaims(after: span, lowersStart: true, by: .nextFlush)

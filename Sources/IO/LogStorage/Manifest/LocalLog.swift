@@ -113,7 +113,7 @@ final class LocalLog {
     }
 
     /// Records in memory that a flush has synced the log up to the last record batch in `span`. The caller must then
-    /// call `storeManifest` to write the new synced position to the log's manifest file.
+    /// write the new synced position to the log's manifest file, or schedule that write with `deferManifestWrite`.
     func flushCompleted(upTo span: LogSpan, _ request: ManifestFile.SyncRequest) {
         if syncedSpan.end.precedes(span.end) { syncedSpan = span }
         manifest.syncCompleted(request, claim: claim)
@@ -132,8 +132,8 @@ final class LocalLog {
             // because it lies in a segment whose file was replaced or lost. Move the position to the start of the next
             // segment, or to the end of the log if there is no next segment.
             //
-            // Moving the position forward does not mark any unsynced bytes as synced. Either the segment's new file is
-            // fully synced, or the segment has no bytes after the old position.
+            // This does not skip any unsynced bytes. A replacement file is fully synced, and a lost file has no bytes
+            // left to sync.
             let later = segments.first { $0.baseOffset > syncedSpan.end.segment && !$0.isMissing }
             syncedSpan = later.map { LogSpan(emptyAt: $0.baseOffset) } ?? active.spans.last
         }

@@ -73,8 +73,8 @@ final class ManifestFile: Sendable {
         /// True if the body of the manifest file must be rewritten because it no longer matches the log's segments. The
         /// body is the part of the file that lists the log's older batches.
         var needsBody = false
-        /// The latest update of the manifest file's body, if that update is written but not yet synced. The body is the
-        /// part of the file that describes the batches in the older part of the log.
+        /// The latest update of the manifest file's body, if that update is written but not yet synced. A manifest file
+        /// lists the log's newest batches in its head, and all older batches in its body.
         var pending: (spans: [LogSpan], reference: ManifestHead.BodyReference, write: UInt64)?
         var isSwapping = false
         /// The new version of the manifest file's fixed-size header, which `writeDeferredHead` must write later. Any
@@ -345,11 +345,11 @@ final class ManifestFile: Sendable {
     /// file. If the log's segments were synced too, call `syncCompleted` instead.
     func headSynced(_ request: SyncRequest) { state.withLock { $0.didSync(request.write) } }
 
-    /// Records that a flush has synced the log's segments and the manifest writes in `request`.
+    /// Records that the flush for `request` has synced the log's segments and the manifest file.
     ///
     /// The manifest file has two parts: a head and a body. The head stores the location of the body, and must never
-    /// refer to an unsynced body. When a new body is written, the head keeps the old location. Once a flush has synced
-    /// the new body, this method stores the new location in the in-memory head.
+    /// refer to an unsynced body. So the head keeps the old location while a new body is being written. If this flush
+    /// has synced a new body, this method stores the new location in the in-memory copy of the head.
     ///
     /// - Parameter claim: A closure that adds the synced batches to the manifest. It is called only if the flush has
     ///   synced a new body.

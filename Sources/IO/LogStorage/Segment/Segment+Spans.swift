@@ -102,11 +102,13 @@ extension Segment {
         }
     }
 
-    /// Returns the byte position of the batch that contains `offset`, like `position(of:)`. In addition, this method
-    /// verifies the batch, because a corrupt base offset can lead the lookup to the wrong batch.
+    /// Returns the byte position of the batch that contains `offset`, like `position(of:)`. Unless the position is
+    /// cached, this method also verifies the batch, because a corrupt base offset can lead the lookup to the wrong
+    /// batch.
     ///
     /// The method throws if the batch does not contain `offset`, or if the following batch does not continue at the
-    /// next offset. These checks run only where the log's manifest file states that the segment has no offset gaps.
+    /// next offset. These checks run only in the parts of the segment that have no offset gaps according to the log's
+    /// manifest file.
     ///
     /// - Parameter bound: If the batch that was found ends at or above this offset, the following batch is not checked.
     func verifiedPosition(of offset: Offset, below bound: Offset) throws(LogError) -> Int {
@@ -119,9 +121,9 @@ extension Segment {
     private func verifyBatch(at position: Int, containing offset: Offset, below bound: Offset)
         throws(LogError)
     {
-        // The log's manifest divides the segment into spans, which are runs of batches. Look up the span by `offset`,
-        // not by the file position `position`. The position is not verified yet: if a batch has a corrupt base offset,
-        // the position can lie in a later span.
+        // Find the span (a run of batches in the log's manifest) that should contain `offset`. Do not search by
+        // `position`. A corrupt base offset can have misled the lookup that produced `position`, so `position` might
+        // point into a later span.
         let index = spans.all.firstIndexAfter { $0.end.offset > offset }
         guard index < spans.all.count, case .consecutive = spans.all[index].kind else { return }
         let end = spans.all[index].end
@@ -199,10 +201,10 @@ extension SegmentSpans {
 }
 
 extension LocatedSpan {
-    /// Checks the headers of the adjacent batches that this `LocatedSpan` describes. The method computes a digest of
-    /// these headers from `file`, and returns true if that digest differs from the digest in the log's manifest file.
+    /// Returns true if the batch headers in this range of `file` do not match the digest that the log's manifest file
+    /// stores for them.
     ///
-    /// Returns false if a header is unreadable, or if the manifest has no digest for the batches. The manifest stores a
+    /// Returns false if a header is unreadable, or if the manifest has no digest for this range. The manifest stores a
     /// digest only for a range of batches that contains offset gaps.
     func hasWrongDigest(in file: any File) throws(LogError) -> Bool {
         guard let digest else { return false }

@@ -20,8 +20,8 @@ public final class TailBudget: Sendable {
     private let releasing: @Sendable () -> Void
     private let used = Atomic(0)
     private let isAllocated = Atomic(false)
-    /// The size in bytes of the file at `path`. That file occupies disk space, to reserve the space for writing the
-    /// in-memory batches later. Hold this mutex while changing the file.
+    /// The size in bytes of the placeholder file at `path`. Logs buffer some batches in memory, and the placeholder
+    /// file reserves the disk space for writing these batches later. Hold this mutex while changing the file.
     private let heldBytes: Mutex<Int64>
 
     /// Creates a budget of `limit` bytes for the batches that logs keep in memory.

@@ -81,12 +81,12 @@ package struct PartitionCopy {
     /// the list is full. Missing entries can only make the reported lag too high.
     private static let lagSamplesMax = 600
     private static let lagSampleInterval = Duration.seconds(1)
-    /// The lag from which the mirror checks whether it has missed tombstones. The source cluster's compaction can
-    /// remove a tombstone before a lagging mirror has copied it.
+    /// The longest time that the mirror can lag behind the source cluster and still assume that it has missed no
+    /// tombstones. After a longer lag, an offset gap in the source log makes the mirror check for missed tombstones. A
+    /// shorter `delete.retention.ms` replaces this limit.
     ///
-    /// The source keeps tombstones for `delete.retention.ms`, which is usually much longer than this limit. The mirror
-    /// does not rely on that config alone, because someone could have lowered it temporarily without the mirror
-    /// noticing.
+    /// The mirror does not rely on `delete.retention.ms` alone, because someone could lower that config temporarily
+    /// without the mirror noticing.
     private static let trustedLagMax = Duration.seconds(2)
 
     package let partition: TopicPartition
@@ -162,11 +162,12 @@ package struct PartitionCopy {
 
     // MARK: Cuts
 
-    /// A counter that tells the mirror when to discard the high watermarks that it has read from the source partition.
-    /// The mirror uses these high watermarks to choose the offset at which a failover would truncate the log. An
-    /// increase of the counter invalidates them, for example after the source log was compacted.
+    /// A counter that increases whenever the high watermarks that the mirror has read from the source partition become
+    /// unusable, for example after a compaction of the source log. The mirror computes the partition's failover offset
+    /// (the offset at which a failover would truncate the log) only from high watermarks that it has read since the
+    /// last increase.
     ///
-    /// The value is nil while the mirror cannot choose such an offset, which is the case in these situations:
+    /// The value is nil while no high watermark is usable, which is the case in these situations:
     ///
     /// - The last copied batch has not been compared with the source log yet.
     /// - Copying has failed.
@@ -326,8 +327,8 @@ package struct PartitionCopy {
     /// Handles an offset gap that compaction has left in the source cluster's log.
     ///
     /// Compaction can remove tombstones and transaction markers that are older than `delete.retention.ms`, so a lagging
-    /// mirror can miss them. This method starts a check for missed tombstones if the time since the mirror was last
-    /// caught up has reached `delete.retention.ms` or `trustedLagMax`, whichever is shorter.
+    /// mirror can miss them. This method starts a check for missed tombstones if the mirror has been lagging for at
+    /// least `delete.retention.ms` or `trustedLagMax`, whichever is shorter. An empty local log needs no check.
     private mutating func noteGap(in response: Response, rules: GapRules, now: Timestamp) {
         check?.extendSearch(to: response.highWatermark)
         let trustedLag = min(rules.tombstoneRetention, Self.trustedLagMax)
@@ -389,10 +390,10 @@ package struct PartitionCopy {
                 offset: old.position + Int64(index), leaderEpoch: epoch)
         }
         let end = old.position + Int64(filler.count)
-        // Check that the abort markers do not overlap the source's remaining records. The markers occupy the offsets
-        // from the end of the local log up to, but not including, `end`.
+        // `filler` has an abort marker for each open transaction. These markers occupy the offsets from the end of the
+        // local log up to, but not including, `end`. Check that they fit before the source's remaining records.
         //
-        // The source's remaining records normally begin at its log start offset (`start`). But the first fetched batch
+        // The remaining records normally begin at the source's log start offset (`start`). But the first fetched batch
         // can begin before `start`. In that case, the markers must fit before that batch.
         let limit =
             batches.isEmpty

@@ -107,10 +107,10 @@ package struct TombstoneCheck {
         return offsets
     }
 
-    /// Returns whether the local log lacks a tombstone that was written in the source cluster, or `.pending` if that is
-    /// not known yet.
+    /// Returns the result of the check: `.missed` if the local log lacks a tombstone that was written in the source
+    /// cluster, `.passed` if no tombstone is missing, or `.pending` if the check has not finished.
     ///
-    /// The check may have to scan the log several times. If a scan has ended without an answer, this method starts the
+    /// The check may have to scan the log several times. If a scan has ended without a result, this method starts the
     /// next scan.
     package mutating func conclude() -> Verdict {
         guard position >= passEnd, removed.isEmpty || position >= searchEnd else { return .pending }

@@ -12,11 +12,12 @@ package struct CopyProgress {
     /// would delay the choice for all other partitions.
     package static let lagMax = Duration.seconds(2)
 
-    /// A counter that increases when the mirror must discard the high watermarks that it has read from the source
-    /// partition, for example after a compaction of the source log (see `PartitionCopy.generation`).
+    /// A counter that shows whether the high watermarks that the mirror has read from the source partition are still
+    /// valid. The mirror needs these high watermarks to choose the offset to which a failover would truncate the copy.
     ///
-    /// The mirror chooses one of these high watermarks as the offset to which a failover would truncate the copy. The
-    /// value is nil while the mirror cannot make that choice, for example because copying has failed.
+    /// The counter increases when the high watermarks become invalid, for example after a compaction of the source log.
+    /// It is nil while no high watermark is usable, for example because copying has failed (see
+    /// `PartitionCopy.generation`).
     let generation: Int64?
     let position: Offset
     /// The offset below which the destination has committed the copied batches.

@@ -37,8 +37,8 @@ package struct CutAttempt {
     let sourcePartitions: Set<TopicPartition>
     let groupOffsets: GroupOffsets
     let logStarts: [TopicPartition: Offset]
-    /// The state of each partition at the start of this attempt. The attempt can compute a failover offset (the offset
-    /// at which a failover would end the log) only for the partitions that are still listed here.
+    /// The state of each partition at the start of this attempt. If a partition has no entry, the attempt cannot
+    /// compute the partition's failover offset (the offset at which a failover would end the log).
     ///
     /// - `generation` is the value of `PartitionCopy.generation`. If that counter changes later, for example after a
     ///   compaction of the source log, the attempt's high watermarks for the partition are invalid.
@@ -54,11 +54,11 @@ package struct CutAttempt {
     /// requests overlap in time, the mirror infers the order from their send and receive times. This inference assumes
     /// that no round trip is much faster than the recently measured round trips (see `PipelinedReadings`).
     package var assumesLinkDelay = false
-    /// The source cluster's high watermarks as of the mirror's last metadata check. In that check, the mirror first
-    /// read these high watermarks, and then verified that all source brokers report the same partitions and leaders.
+    /// The source cluster's high watermarks that the mirror read just before an earlier metadata check. A metadata
+    /// check verifies that all source brokers report the same partitions and leaders.
     ///
-    /// The value is nil if no earlier check is still valid for this `CutAttempt`. In that case, the mirror must read
-    /// the current high watermarks and then check the metadata again.
+    /// The value is nil if this `CutAttempt` cannot rely on an earlier check, and needs its own check. The value is
+    /// also nil after the attempt has run its own check.
     package var confirmedHighWatermarks: [TopicPartition: Offset]?
 
     package init(
@@ -80,13 +80,13 @@ package struct CutAttempt {
     package var partitions: [TopicPartition] { copies.keys.sorted() }
     package var readingCount: Int { readings.count }
 
-    /// Records the result of one request for the source cluster's high watermarks. The mirror uses these results to
-    /// compute the offset at which a failover would end each log. If a partition's high watermark is missing or has
-    /// decreased, this attempt computes no such offset for the partition.
+    /// Records one response with the source cluster's high watermarks. The mirror uses these responses to compute the
+    /// offset at which a failover would end each log. If a partition's high watermark is missing or has decreased, this
+    /// `CutAttempt` leaves the partition out of that computation.
     ///
-    /// - Parameter producersWithoutPendingMarkers: The producers that had no pending commit or abort markers, according
-    ///   to the source's transaction coordinators. The caller must have queried the coordinators after the previous
-    ///   high watermark request and before the current request.
+    /// - Parameter producersWithoutPendingMarkers: The producers for which the source's transaction coordinators had no
+    ///   commit or abort markers left to write. The caller must have queried the coordinators between the previous high
+    ///   watermark request and the current request.
     package mutating func receive(
         highWatermarks: [TopicPartition: Offset], producersWithoutPendingMarkers: Set<ProducerID>
     ) {
@@ -120,9 +120,9 @@ package struct CutAttempt {
     /// Returns true if `partition` may have had an open transaction since the mirror last verified its cached metadata
     /// with the source brokers.
     ///
-    /// The mirror must then verify the metadata again. An open transaction can also write to a partition that is new or
-    /// has a new leader. With outdated metadata, the mirror would not read that partition's current high watermark, and
-    /// could miss those writes.
+    /// If the result is true, the mirror must verify the metadata again. The same transaction may also have written to
+    /// another partition that is new or has a new leader. With outdated metadata, the mirror would not read the other
+    /// partition's current high watermark, and could miss those writes.
     private func hasUnconfirmedTransactions(in partition: TopicPartition, _ copy: CopyProgress)
         -> Bool
     {
@@ -160,15 +160,15 @@ package struct CutAttempt {
         /// this `CutAttempt` last read it.
         case reached
         case behind
-        /// This `CutAttempt` cannot choose a failover offset for the partition, for one of these reasons:
+        /// This `CutAttempt` cannot choose a failover offset for the partition. Typical reasons are:
         ///
         /// - The mirror could not read the source partition.
         /// - When the attempt began, the mirror had not yet compared the local log with the source cluster's log.
         /// - During the attempt, the mirror found a gap in the source partition's offsets.
         /// - During the attempt, a new leader of the local partition took over the copying.
-        /// - The partition may have had an open transaction since the mirror last verified its cached metadata of the
-        ///   source cluster. If that metadata is outdated, the mirror could miss the transaction's writes to other
-        ///   partitions (see `hasUnconfirmedTransactions`).
+        /// - The partition may have had an open transaction, so the mirror must first verify its cached metadata of the
+        ///   source cluster. With outdated metadata, the mirror could miss the transaction's writes to other partitions
+        ///   (see `hasUnconfirmedTransactions`).
         case invalid
     }
 

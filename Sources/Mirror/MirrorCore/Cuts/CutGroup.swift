@@ -12,8 +12,8 @@ package import Model
 struct CutGroup {
     /// The topics in the order of their names.
     var topics: [MirroredTopic]
-    /// Nil if the group consists of all partitions of `topics`. Otherwise, the group consists of only this partition.
-    /// Such single-partition groups are used for topics that no transactional producer uses.
+    /// The only partition in this `CutGroup`, or nil if the `CutGroup` contains all partitions of `topics`. If no
+    /// transactional producer uses a topic, each partition of that topic gets its own `CutGroup`.
     var partition: TopicPartition?
     var producers: Set<ProducerID> = []
 

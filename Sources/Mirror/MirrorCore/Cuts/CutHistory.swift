@@ -41,16 +41,16 @@ package struct CutHistory {
         var failingSince: Instant?
     }
 
-    /// The maximum number of snapshots of the source cluster's offsets (`CutAttempt`) from which the mirror tries to
-    /// compute failover offsets that split no transaction. The mirror tries the snapshots from newest to oldest, and
-    /// stops at the first success.
+    /// The maximum number of snapshots that the mirror tries when it searches for offsets at which a failover would
+    /// split no transaction. A snapshot (`CutAttempt`) holds the source cluster's high watermarks. The search starts
+    /// with the newest snapshot, and stops at the first success.
     static let startsMax = 6
     /// Limits on the stored snapshots of the source cluster's offsets (`CutAttempt`). `attemptsMax` is the maximum
     /// number of snapshots. `entriesMax` is the maximum number of partition entries and consumer group offsets in all
     /// snapshots together.
     ///
-    /// To stay within the limits, the history removes the snapshots whose removal leaves the smallest gaps in time. It
-    /// always keeps the newest `startsMax` snapshots.
+    /// If a limit is exceeded, the history removes the snapshot whose two neighbors are closest in time. The newest
+    /// snapshots are never removed (see `startsMax`).
     package static let attemptsMax = 300
     private static let entriesMax = 250_000
 
@@ -139,9 +139,9 @@ package struct CutHistory {
     /// must never compute new offsets from older high watermarks.
     package mutating func recordStored(_ cut: MirrorCut) {
         completions.merge(cut.attempts) { $1 }
-        // Discard the DescribeProducers results for the partitions in which the mirror has caught up with the source
-        // cluster (the keys of `cut.dataEnds`). The mirror needs these results only to learn which producers have
-        // written the records that it has not copied yet.
+        // The mirror uses DescribeProducers to find the transactional producers of a source partition that it has not
+        // copied completely. The mirror has now caught up in the partitions of `cut.dataEnds`, so discard their
+        // DescribeProducers results.
         for partition in cut.dataEnds.keys { descriptions[partition] = nil }
     }
 
@@ -157,26 +157,26 @@ package struct CutHistory {
         }
     }
 
-    /// Records that the request to store new failover offsets (`cut`) has failed. These are the offsets at which a
-    /// failover would truncate the logs.
+    /// Records that the request to store `cut` has failed. `cut` contains the offsets at which a failover would
+    /// truncate the logs.
     ///
-    /// The controller may have stored `cut` despite the failure, and stored failover offsets must never move backwards.
-    /// This method therefore ensures that the next failover offsets are computed from source high watermarks that were
-    /// read later than those used for `cut`.
+    /// The controller may have stored `cut` despite the failure, and stored offsets must never move backwards. This
+    /// method therefore makes the mirror compute the next offsets only from source high watermarks that are newer than
+    /// the high watermarks used for `cut`.
     package mutating func recordUnconfirmed(_ cut: MirrorCut) {
         for (key, completion) in cut.attempts {
             completions[key] = Completion(number: completion.number, time: completions[key]?.time)
         }
     }
 
-    /// Returns the lowest offset of `partition` that the mirror still needs. The mirror can forget the transactions
-    /// that ended below this offset.
+    /// Returns the position of the oldest stored snapshot of `partition`, or nil if the partition has no snapshot.
     ///
-    /// While the mirror reads the partition, it stores snapshots of the consumer group offsets that it has read so far.
-    /// The result is the mirror's read position at the time of the oldest stored snapshot, or nil if no snapshot is
-    /// stored.
+    /// A snapshot contains the consumer group offsets that the mirror has read up to some position. The mirror may
+    /// later apply newer transactions to the snapshot, so it must remember the transactions that end after that
+    /// position.
     ///
-    /// - Parameter partition: A partition of the source cluster's `__consumer_offsets`.
+    /// - Parameter partition: A partition of the source cluster. Only partitions of `__consumer_offsets` have
+    ///   snapshots.
     package func firstNeededOffset(of partition: TopicPartition) -> Offset? {
         attempts.lazy.compactMap { $0.snapshots[partition]?.position }.min()
     }

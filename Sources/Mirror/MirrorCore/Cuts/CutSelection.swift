@@ -34,12 +34,13 @@ package struct CutSelection {
         case notCopied(MirroredTopic)
     }
 
-    /// How long the mirror waits for an unreadable source partition before it advances the failover offsets of other
-    /// topics. Failover offsets are the offsets at which a failover would truncate the logs.
+    /// How long an unreadable source partition stops the mirror from advancing the failover offsets of all topics that
+    /// have transactions. Failover offsets are the offsets at which a failover would truncate the logs.
     ///
-    /// Any transaction might have written to the unreadable partition. During this period, the mirror therefore
-    /// advances the failover offsets of no topic that has transactions. After this period, the mirror assumes that only
-    /// the producers that it already knows write to that partition. Only the topics of these producers keep waiting.
+    /// These topics wait because any transaction might also have written to the unreadable partition. After this
+    /// period, the mirror normally assumes that it already knows all producers of the partition. Only the topics of
+    /// these producers then keep waiting. The mirror does not make this assumption if the partition's topic is new, or
+    /// if that topic has transactions and the mirror knows nothing about the partition's producers.
     package static let unreadableGracePeriod = Duration.seconds(5)
 
     /// The reasons why the mirror could not compute new failover offsets, which are the offsets at which a failover
@@ -167,13 +168,12 @@ package struct CutSelection {
             else { return true }
             guard let state = states[partition.topic], state.phase != .paused else { return false }
             // DescribeProducers has been failing for this partition for at least `unreadableGracePeriod`. Stop waiting
-            // for a response, and assume that the mirror already knows all of the partition's producers. However, keep
-            // waiting in two cases:
+            // for a response, and assume that the mirror already knows all of the partition's producers. Keep waiting
+            // only in two cases, in which the mirror knows too little for that assumption:
             //
-            // - The source topic was created after the mirror last computed the offsets at which a failover would
-            //   truncate the logs.
-            // - The topic has transactions, and the mirror has no information about this partition's producers. It has
-            //   neither copied records from the partition nor received an earlier DescribeProducers response.
+            // - The source topic is new: it was created after the mirror last computed its failover offsets.
+            // - The topic has transactions, but the mirror has no list of this partition's producers. It has neither a
+            //   report from the partition's leader in this cluster nor an earlier DescribeProducers response.
             let isNew = !state.hasCut && !state.isInFirstCopy
             return isNew
                 || state.hasTransactions && progress[partition] == nil
@@ -218,12 +218,12 @@ package struct CutSelection {
         let last = members.compactMap { history.completions[$0.key]?.number }.max() ?? 0
         let offsetsPartitions = group.producers.isEmpty ? [] : offsetsPartitions(of: group)
         var obstacle: Obstacle?
-        // Each element of `history.attempts` holds the source cluster's high watermarks at one time. An attempt is
-        // usable only if the mirror has copied the partitions up to these high watermarks. Try the usable attempts from
-        // newest to oldest, until `addCut` succeeds in computing failover offsets.
+        // Each element of `history.attempts` is a snapshot of the source cluster's high watermarks. A snapshot is
+        // usable only if the mirror has copied the partitions up to these high watermarks. Try the usable snapshots
+        // from newest to oldest, until `addCut` succeeds in computing failover offsets.
         //
-        // To decide which transactions to keep, `addCut` also needs newer high watermarks. `window` provides them: it
-        // covers the current attempt and the consecutive newer attempts that are usable and have the same partitions.
+        // To decide which transactions to keep, `addCut` also needs newer snapshots. `window` holds the indexes of the
+        // current snapshot and of the usable snapshots that directly follow it and have the same partitions.
         var window: (indexes: Range<Int>, partitions: [TopicPartition])?
         var startCount = 0
         for (index, attempt) in history.attempts.enumerated().reversed() {
@@ -245,9 +245,8 @@ package struct CutSelection {
             (window, startCount) = ((indexes, partitions), startCount + 1)
             if let undecided = addCut(of: partitions, attempts: indexes, producers: group.producers)
             {
-                // `addCut` could not compute failover offsets from this attempt, so continue with the next older
-                // attempt. If all attempts fail, the method returns `obstacle` as the reason. The error of the first
-                // `addCut` call takes priority over any other reason.
+                // This attempt has yielded no failover offsets, so try the next older attempt. Remember the error if
+                // this was the newest usable attempt. The method returns that error if all older attempts fail too.
                 if startCount == 1 { obstacle = undecided }
                 continue
             }
@@ -300,12 +299,12 @@ package struct CutSelection {
             case .invalid: return .invalid(partition)
             }
         }
-        // A partition's `storedEnd` is its current failover offset: the offset at which a failover would truncate the
-        // log. The local leaders no longer track the transactions below that offset.
+        // Reject `attempt` if it is too old to compute new failover offsets (the offsets at which a failover would
+        // truncate the logs).
         //
-        // Reject `attempt` if the first high watermark that it read from the source cluster is below `storedEnd`.
-        // Computing new failover offsets from that high watermark would require the transactions that are no longer
-        // tracked.
+        // An attempt reads each source partition's high watermark several times, and the computation needs all
+        // transactions from the first reading onward. But the local leaders have forgotten the transactions below the
+        // partition's current failover offset (`storedEnd`). The first reading must thus be at least `storedEnd`.
         return members.first { attempt.readings[0].highWatermarks[$0.name] ?? .none < $0.storedEnd }
             .map { .belowStoredCut($0.name) }
     }

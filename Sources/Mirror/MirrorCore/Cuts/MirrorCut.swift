@@ -18,11 +18,11 @@ package struct MirrorCut {
     /// The committed offsets of the source cluster's consumer groups for `partitions`, as of the point at which a
     /// failover would end the logs.
     package var groupOffsets: [GroupPartition: GroupOffset] = [:]
-    /// True if the mirror has read `groupOffsets` from `__consumer_offsets`. The group offsets then match exactly the
-    /// records that a failover would keep.
+    /// True if the mirror has read `groupOffsets` directly from the source cluster's `__consumer_offsets`. A failover
+    /// then keeps or removes a transaction's offset commits together with its records.
     ///
-    /// False if the mirror has fetched the group offsets from the group coordinators instead. The group offsets can
-    /// then be older than the records.
+    /// False if the mirror has fetched group offsets from the group coordinators instead. These offsets can be
+    /// outdated, so consumers may process some records again after a failover.
     package var hasExactOffsets = true
     /// True if a partition of `__consumer_offsets` could not be read, so that some groups are missing or outdated.
     package var lacksGroups = false
@@ -41,20 +41,20 @@ package struct MirrorCut {
     /// The partitions that have an open transaction at their failover offset, which is the offset at which a failover
     /// would end the log.
     var partitionsWithOpenTransactions: Set<TopicPartition> = []
-    /// For each partition, the end offset of the last data batch that the mirror has copied. The partition's failover
-    /// offset (the offset at which a failover would end the log) can be lower.
+    /// For each partition, an offset at or after the end of the last data batch that the mirror has copied. Any copied
+    /// batch beyond this offset is a transaction marker.
     ///
-    /// The mirror computes failover offsets from snapshots of the source cluster's high watermarks. This dictionary
-    /// contains only the partitions whose failover offset comes from the newest snapshot.
+    /// The mirror uses snapshots of the source cluster's high watermarks to compute the offset at which a failover
+    /// would end each log. This dictionary contains only the partitions for which the mirror used the newest snapshot.
     package var dataEnds: [TopicPartition: Offset] = [:]
-    /// For each partition, the sequence number and the time of the snapshot from which the mirror computed the
-    /// partition's failover offset. A snapshot (`CutAttempt`) holds the source cluster's high watermarks. The failover
-    /// offset is the offset to which a failover would truncate the log.
+    /// For each partition, identifies the snapshot from which the mirror computed the partition's failover offset (the
+    /// offset to which a failover would truncate the log). The mirror regularly takes a numbered snapshot of the source
+    /// cluster's high watermarks (`CutAttempt`). Each value holds a snapshot's number and time.
     var attempts: [PartitionKey: CutHistory.Completion] = [:]
 
     package init() {}
 
-    /// Records in `partitions` at which offsets the log of `partition` would start and end after a failover.
+    /// Stores the start offset and the end offset that the log of `partition` would have after a failover.
     ///
     /// - Parameter transactions: The partition's transactions. This method uses them to find the transactions that are
     ///   still open at the end offset.
@@ -68,11 +68,12 @@ package struct MirrorCut {
             $0.offsets.lowerBound < end && $0.markerOffset ?? end >= end
         }
         if !open.isEmpty { partitionsWithOpenTransactions.insert(partition) }
-        // A failover truncates the log at `end`, and aborts the open transactions that are not in `included`. Find the
-        // first of these transactions, because `read_committed` consumers must stop before it.
+        // Find the first transaction that a failover would abort, because `read_committed` consumers must stop before
+        // it. A failover truncates the log at `end`. It then commits the open transactions that are listed in
+        // `included`, and aborts the other open transactions.
         //
-        // The log's own last stable offset is not a safe limit. The log may contain the transaction's commit marker at
-        // or after `end`, so the transaction looks committed until the failover removes that marker.
+        // The log's own last stable offset is not a safe limit. A transaction can look committed now, although the
+        // failover would remove its commit marker and abort it.
         let firstAborted = open.filter { !included.contains($0) }.map(\.offsets.lowerBound).min()
         partitions[partition] = .init(
             logStartOffset: min(offsets.logStart, end).rawValue,

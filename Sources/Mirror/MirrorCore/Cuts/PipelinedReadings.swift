@@ -1,16 +1,15 @@
 package import Model
 
-/// Sorts the responses to a mirror's pipelined queries into the order in which the source cluster executed the queries
-/// (decision 0503). Each response (a *reading*) contains either all high watermarks, or the producers that have no
-/// pending transaction markers.
+/// Sorts the responses to a mirror's overlapping queries into the order in which the source cluster executed the
+/// queries (decision 0503). A query reads either the high watermarks or the producers' transaction states.
 ///
-/// The mirror uses the readings to find offsets at which a failover would split no transaction. With version 1 of
-/// Kafka's transaction protocol, the mirror finds such offsets only if it reads the high watermarks more often than a
-/// producer commits. To read that often, the mirror sends a query every `spacing`, without waiting for the responses.
+/// The mirror uses the responses to find offsets at which a failover would split no transaction. With version 1 of
+/// Kafka's transaction protocol, the mirror must read the high watermarks more often than a producer commits. To read
+/// that often, the mirror sends queries at a fixed interval (`spacing`), without waiting for the responses.
 ///
-/// The source cluster can execute these overlapping queries out of order. This type infers the order from the send and
-/// receive times, and drops each reading whose place in the order is uncertain. It assumes that every round trip takes
-/// at least the shortest recent round-trip time minus `margin`.
+/// The source cluster can execute these queries out of order, so this type infers the order from the send and receive
+/// times. The inference assumes that no round trip beats the shortest recent round trip by more than `margin`. If the
+/// order of a response is still uncertain, this type drops the response.
 package struct PipelinedReadings {
     package enum Reading {
         case highWatermarks([TopicPartition: Offset])
@@ -75,9 +74,9 @@ package struct PipelinedReadings {
     /// Returns the responses to the high watermark requests, in the order in which the source cluster executed the
     /// requests. A response is omitted if its place in that order is uncertain.
     ///
-    /// Each element of the result also lists the producers that had no pending commit or abort marker. The transaction
-    /// coordinators reported these producers after the previous element's high watermarks were read, and before this
-    /// element's high watermarks were read.
+    /// Between two high watermark requests, the mirror can ask the transaction coordinators which producers have no
+    /// pending commit or abort marker. The result lists these producers together with the later of the two high
+    /// watermark responses.
     package func orderedReadings(shortestRoundTrip: Duration)
         -> [(
             highWatermarks: [TopicPartition: Offset],

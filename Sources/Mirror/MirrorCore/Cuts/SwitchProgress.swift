@@ -73,11 +73,11 @@ package struct SwitchProgress {
         }
     }
 
-    /// Returns true if the source cluster's topics have received no writes for long enough to finish a planned
+    /// Returns true if the writes to the source cluster's topics have stopped for long enough to finish a planned
     /// failover.
     ///
-    /// If the result is true, the caller must first read the source cluster's log end offsets. Only after that should
-    /// it compute the offsets to which the failover truncates the mirrored logs.
+    /// If the result is true, the caller must read the source cluster's log end offsets, which the mirror has to reach
+    /// before the failover can finish. The caller must do so before it computes new failover offsets.
     package func isQuiet(_ topics: [MirroredTopic], now: Instant) -> Bool {
         let isWritable = topics.contains(where: \.state.areProducersStopped)
         let time = isWritable ? Self.quietTime : Self.fencePropagationDelay

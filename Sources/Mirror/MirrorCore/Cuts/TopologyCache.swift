@@ -14,8 +14,11 @@ package struct TopologyCache {
     /// Determines how often the mirror polls the source cluster with a Metadata request. The poll interval is this
     /// duration multiplied by the number of source partitions, but at most `MirrorSettings.refreshInterval`.
     private static let pollIntervalPerPartition = Duration.milliseconds(5)
-    /// Determines how often the mirror sends Metadata requests to all source brokers to verify its cached metadata. The
-    /// interval is this duration multiplied by the number of source partitions, but at most `confirmationIntervalMax`.
+    /// Slows down the mirror if the source cluster has many partitions, because Metadata responses are then large.
+    ///
+    /// The mirror periodically searches for new failover offsets. If a search had to request the metadata from all
+    /// source brokers, the interval until the next search can grow to this duration multiplied by the number of source
+    /// partitions, up to `confirmationIntervalMax`. See `cutInterval(afterRoundAt:)`.
     private static let confirmationIntervalPerPartition = Duration.milliseconds(2)
     private static let confirmationIntervalMax = Duration.seconds(2)
 
@@ -25,9 +28,9 @@ package struct TopologyCache {
         /// return the same metadata.
         let highWatermarks: [TopicPartition: Offset]
         let time: Instant
-        /// The source cluster's consumer group offsets, which the mirror fetched just before it verified that all
-        /// source brokers return the same metadata. The value is nil if the mirror reads group offsets from
-        /// `__consumer_offsets` instead of fetching them from the group coordinators.
+        /// The source cluster's consumer group offsets. The mirror fetched these offsets from the group coordinators
+        /// just before it verified `topology` with all source brokers. The value is nil if the mirror reads group
+        /// offsets from `__consumer_offsets` instead.
         let fetchedOffsets: [GroupPartition: GroupOffset]?
     }
 
@@ -40,19 +43,19 @@ package struct TopologyCache {
 
     package init(_ settings: MirrorSettings) { self.settings = settings }
 
-    /// The source cluster's high watermarks from the last confirmation of the cached metadata, or nil if the metadata
-    /// is unconfirmed.
+    /// The source cluster's high watermarks, as the mirror read them just before it last verified the cached metadata.
+    /// The value is nil if the cached metadata is not verified.
     ///
-    /// A confirmation has two steps. The mirror first reads the high watermarks. It then verifies that all source
-    /// brokers return the same metadata.
+    /// To verify the metadata, the mirror checks that all source brokers return the same partitions and leaders.
     package var confirmedHighWatermarks: [TopicPartition: Offset]? { confirmation?.highWatermarks }
 
     /// Returns true if the mirror can use the cached metadata of the source cluster for `attempt`. Returns false if the
     /// mirror must first request the metadata from all source brokers again.
     ///
     /// The result is false if `attempt` has read consumer group offsets with OffsetFetch, and these offsets have
-    /// changed since the cache was filled. A transaction may have committed the changed offsets, which OffsetFetch does
-    /// not reveal. The same transaction may have written to a new partition that the cache lacks.
+    /// changed since the cache was filled. OffsetFetch does not show whether an offset was committed in a transaction,
+    /// so the mirror must assume that it was. That transaction might also have written to a new partition that the
+    /// cache lacks.
     package func covers(_ attempt: CutAttempt) -> Bool {
         attempt.fetchedOffsets == nil || attempt.fetchedOffsets == confirmation?.fetchedOffsets
     }
@@ -77,10 +80,13 @@ package struct TopologyCache {
         (readTime, self.partitionCount) = (now, partitionCount)
     }
 
-    /// Caches the source cluster's partitions and leaders (`topology`). The caller must first take a snapshot of the
-    /// source cluster's high watermarks, and afterwards verify that every source broker returns the same `topology`.
+    /// Caches the source cluster's partitions and leaders (`topology`). Before calling this method, the caller must
+    /// take two steps in this order:
     ///
-    /// - Parameter attempt: The snapshot of the high watermarks.
+    /// 1. Read the source cluster's high watermarks.
+    /// 2. Verify that every source broker returns the same `topology`.
+    ///
+    /// - Parameter attempt: The high watermarks from step 1.
     package mutating func recordConfirmation(
         of topology: ClusterTopology, after attempt: CutAttempt, now: Instant
     ) {

@@ -9,8 +9,9 @@ package import Model
 /// A topic without transactions keeps all copied records. A topic with transactions is truncated to its failover cut,
 /// which is a set of end offsets that splits no transaction, unless the operator chooses to keep all copied records.
 package struct FailoverPlan {
-    /// The longest time span of records that a failover can discard without the operator's confirmation (`--exact`). A
-    /// failover discards the newest copied records if keeping them would split a transaction.
+    /// A limit on the records that a failover removes without asking the operator. To avoid splitting a transaction, a
+    /// failover removes the newest copied records from the logs. If a topic's removed records were written over a
+    /// longer period than this limit, the operator must choose `--exact` or `--keep-copied`.
     static let discardedPeriodMax = Duration.seconds(5)
     /// The maximum number of topics in the failover's summary, and the maximum number of partitions that the summary
     /// lists for one producer.
@@ -23,12 +24,12 @@ package struct FailoverPlan {
     /// Without a report, the failover truncates the partition to the offset that the mirror last stored in the
     /// metadata, even with `--keep-copied`.
     package private(set) var unreportedPartition: TopicPartition?
-    /// The topics for which the mirror has not copied all records of the source cluster. A topic is in this set in
-    /// either of two cases:
+    /// The topics for which the mirror has not copied all records of the source cluster. A topic is in this set if one
+    /// of its partitions meets either condition:
     ///
-    /// - A partition's log ends at a lower offset in this cluster than in the source cluster.
-    /// - The mirror has begun to copy the topic for the first time, and a partition's end offset in the source cluster
-    ///   is unknown. The copy is then assumed to be incomplete.
+    /// - The partition's log ends at a lower offset in this cluster than in the source cluster.
+    /// - The mirror is copying the topic for the first time and has copied some of the partition's records, but the
+    ///   partition's end offset in the source cluster is unknown. The copy is then assumed to be incomplete.
     private(set) var laggingTopics: Set<TopicID> = []
     /// One warning for each topic in which the failover could lose an application's latest output.
     ///
@@ -62,7 +63,8 @@ package struct FailoverPlan {
             return state.isInCut ? clock.cutTime : Timestamp(state.cutTimeMs)
         }
         // Collect the topics that consumer groups read, each with the time at which its group offsets were copied. The
-        // loop below warns if an application's output topic may be older than the group offsets of its input topic.
+        // loop below warns if another topic's records were copied only up to an earlier time. After a failover, an
+        // application that reads the first topic and writes the second topic would be missing its latest output.
         let inputs = planner.mirror.topics.compactMap { topic -> (Identifier, Timestamp)? in
             let hasGroups = !planner.image.mirroredGroupOffsets(of: topic.id).groups.isEmpty
             return hasGroups ? time(ofCut: topic.state).map { (topic.name, $0) } : nil
@@ -185,9 +187,9 @@ package struct FailoverPlan {
         )
     }
 
-    /// Adds to the failover summary what a failover with `--exact` would remove from a transactional topic: the number
-    /// of offsets, and the affected transactions. `--exact` removes records because it truncates the topic's logs to
-    /// offsets that split no transaction.
+    /// Computes what a failover with `--exact` would remove from a transactional topic. Such a failover truncates the
+    /// topic's logs to offsets that split no transaction. This method adds the number of removed offsets and the
+    /// affected transactions to the failover summary.
     private mutating func recordExcess(
         of topic: MirroredTopic, _ reports: [ClusterMirrorReport.Partition], cutTime: Timestamp?,
         now: Timestamp

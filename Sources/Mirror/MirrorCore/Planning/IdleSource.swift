@@ -15,10 +15,10 @@ package struct IdleSource {
     private let partitions: Set<TopicPartition>
     private let groupOffsets: [GroupPartition: GroupOffset]
 
-    /// Takes a snapshot of the source cluster's state. Returns nil if a failover at `cut` could lose data, or if a
-    /// planned failover is in progress. A failover could lose data in these cases:
+    /// Captures the source cluster's state. Returns nil if a planned failover is in progress, or if `cut` is outdated
+    /// or unreliable in one of these ways:
     ///
-    /// - `cut` is behind the latest high watermark of a source partition.
+    /// - A partition's offset was not computed from the mirror's newest snapshot of the source's high watermarks.
     /// - `cut` lacks the committed offsets of some consumer groups.
     /// - `cut` might split a transaction.
     ///

@@ -53,9 +53,9 @@ extension MirrorPlanner {
     /// copying only the other ACLs could grant too much access. This method therefore includes the unknown ACL in the
     /// change, so that the controller rejects the whole change.
     ///
-    /// - Parameter configs: The configs of the source cluster's topics. They matter for a topic that once failed over
-    ///   from this cluster to the source cluster. The configs of such a topic record which ACLs existed at the time of
-    ///   that failover.
+    /// - Parameter configs: The configs of the source cluster's topics. If a topic once failed over from this cluster
+    ///   to the source cluster, its configs list the ACLs that it had at the failover. The method uses this list to
+    ///   find the ACLs that the source cluster has deleted since then.
     package func follow(
         acls all: [ClusterMirrorChange.Acl], configs: [Identifier: SourceTopicConfigs] = [:]
     ) -> ClusterMirrorChange? {

@@ -40,14 +40,14 @@ extension MirrorPlanner {
         return inherited.setting.kind.canonical(value) != inherited.value
     }
 
-    /// Returns the topics in `cut` whose `cleanup.policy` includes `compact`.
+    /// Returns the topics in `cut` whose `cleanup.policy` includes `compact`. The caller must read the
+    /// `compactionConfigs` of these topics from the source cluster, after it has read the source's high watermarks for
+    /// `cut`.
     ///
-    /// This cluster compacts a mirrored log only below its *failover offset*, at which a failover would truncate the
-    /// log. Advancing that offset exposes more records to compaction. These records must not be compacted if a user
-    /// disabled compaction on the source topic before they were written.
-    ///
-    /// To detect such a config change, the caller must read the `compactionConfigs` of the returned topics from the
-    /// source cluster. The caller must read them after it has read the source's high watermarks for `cut`.
+    /// This cluster compacts a mirrored log up to its *failover offset*, the offset at which a failover would truncate
+    /// the log. Suppose that a user disables compaction on the source topic and then writes new records. This cluster
+    /// must learn of the config change before the failover offset moves past the new records. Otherwise it could
+    /// wrongly compact them.
     ///
     /// - Parameter cut: The metadata change that advances the failover offsets.
     package func compactedTopics(in cut: ClusterMirrorChange) -> [Identifier] {

@@ -114,10 +114,10 @@ extension MirrorPlanner {
             if let partition = described.partitions.first(where: { !$0.problem.isEmpty }) {
                 return ["Partition \(topic.name)-\(partition.index): \(partition.problem)"]
             }
-            // The mirror regularly chooses the offsets at which a failover would end the topics' logs. It can leave out
-            // a topic, for example because that topic has fallen behind. Report a problem if this topic was left out,
-            // and has either no such offsets or only old offsets. The check for the whole mirror misses this case,
-            // because it checks only the age of the most recent choice.
+            // The mirror regularly computes a *cut*: the offsets at which a failover would truncate the logs. A cut can
+            // leave out a topic, for example because the topic has fallen behind. Report a problem if the newest cut
+            // leaves out this topic, and the topic's own last cut is too old or does not exist. The check for the whole
+            // mirror misses this case, because it looks only at the age of the newest cut.
             let state = topic.state
             guard !state.isInCut, state.phase != .stopping,
                 isOverdue(mirror.cutTime(of: state), at: now)

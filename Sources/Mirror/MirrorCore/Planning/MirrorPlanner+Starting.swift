@@ -170,9 +170,9 @@ extension MirrorPlanner {
     /// Returns the metadata change that starts to mirror a source topic whose name matches the mirror's patterns. The
     /// change creates the topic in this cluster, or uses an existing empty topic with the same name.
     ///
-    /// - Parameter isNew: True if the source topic was created after the mirror last computed where a failover would
-    ///   end the logs. The next computation must include a new topic. Otherwise a failover could split a transaction
-    ///   that has written to both the new topic and an older topic.
+    /// - Parameter isNew: True if the source topic was created after the mirror last computed the offsets at which a
+    ///   failover would end the logs. The next computation of these offsets must then include this topic. Otherwise, a
+    ///   failover could split a transaction that has written both to this topic and to an older topic.
     package func discover(
         _ candidate: Candidate, isNew: Bool = true, progress: MirrorProgress,
         defaultReplicationFactor: Int, now: Timestamp
@@ -368,16 +368,16 @@ extension MirrorPlanner {
         }
         let unlimited = MirroredTopicState.PartitionCut.unlimited
         (state.phase, state.cutTimeMs) = (.logAlignment, max(origin.cutTimeMs, 0))
-        // Store the time of this failback (mirroring back into this cluster). Older group offsets may refer to records
-        // that the other cluster lacks, so the group coordinators later reset them. Skip this step if a planned
-        // failover moved the topic to the other cluster, because a planned failover copies all records.
+        // Store the start time of this failback (mirroring back into this cluster). Group offsets committed before that
+        // time may refer to records that the other cluster lacks, so the next failover resets them. Skip this step if a
+        // planned failover moved the topic to the other cluster, because a planned failover copies all records.
         if failover.promoted == .local || !origin.wasSwitched {
             state.failbackTimeMs = now.rawValue
         }
         for index in state.partitions.indices {
-            // Make the mirror copy a Kafka Streams repartition topic again in full. Streams deletes such a topic's
-            // records after processing them. Since the failover, Streams may have deleted records in this cluster that
-            // the application in the source cluster still needs.
+            // Treat a Kafka Streams repartition topic as having no records in common with the source cluster, so that
+            // the mirror copies the whole topic again. Streams deletes such records after processing them, so this
+            // cluster may lack records that the source cluster still has.
             let isShared = index < origin.partitions.count && !name.isRepartitionTopic
             state.partitions[index] = .init(
                 endOffset: unlimited, stableOffset: unlimited,

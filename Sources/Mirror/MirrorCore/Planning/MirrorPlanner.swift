@@ -64,11 +64,11 @@ package struct MirrorPlanner {
     func change(_ topic: MirroredTopic, to phase: MirrorPhase, failure: String = "") -> TopicChange
     {
         var state = topic.state
-        // The topics that are being copied share one timestamp, `cutTime`, up to which their copies are complete. If
-        // the mirror stops copying this topic, the shared timestamp keeps advancing for the other topics. So save the
-        // current value in this topic's own state.
+        // If the mirror stops copying the topic, save the time up to which the topic's copy is complete. While the
+        // topic was being copied, it used the mirror's shared `cutTime` for this purpose. The shared time will keep
+        // advancing for the other topics, so the topic now needs its own value.
         //
-        // In the phase `logTruncation`, the copying has not begun yet, so there is nothing to save.
+        // Skip the phase `logTruncation`, because the copying has not begun in that phase.
         if !phase.isCopying, phase != .logTruncation {
             (state.cutTimeMs, state.isInCut) = (mirror.cutTime(of: state).rawValue, false)
         }
@@ -188,12 +188,11 @@ package struct MirrorPlanner {
         -> TopicChange
     {
         var (topic, failure) = (topic, topic.state.failure)
-        // Detect a cancelled failback. A failback mirrors a topic back to its original cluster, and the operator
-        // cancels it by running a failover. If a partition has not received any mirrored records yet
-        // (`keepsOwnRecords`), the failback was cancelled, and the topic has not moved to this cluster.
+        // An operator can run a failover to cancel a failback, which mirrors a topic back to its original cluster.
+        // `keepsOwnRecords` reveals this case: it is true while a failback has not changed the partition's log yet.
         //
-        // Clear `failoverEpoch` in that case. Otherwise the other cluster would conclude that this cluster now owns the
-        // topic. With the epoch cleared, the operator can start the failback again.
+        // After a cancelled failback, the other cluster still owns the topic. Clear `failoverEpoch`, so that the other
+        // cluster does not mistake this cluster for the new owner. The operator can then start the failback again.
         if topic.state.partitions.contains(where: \.keepsOwnRecords) {
             topic.state.failoverEpoch = -1
         }

@@ -167,9 +167,9 @@ extension MirroredTopicState {
     fileprivate func sharedRange(of index: Int) -> (end: Int64, markerCount: Int64) {
         guard index < partitions.count else { return (0, 0) }
         let cut = partitions[index]
-        // `failoverEpoch` is negative after a cancelled failback: an operator started to mirror the topic back to this
-        // cluster, and then cancelled. In that case, the local log has two parts. The records below `sharedEndOffset`
-        // exist in both clusters, and the later records exist only in this cluster.
+        // A negative `failoverEpoch` means that an operator started to mirror the topic back to this cluster, and then
+        // cancelled. In that case, both clusters have the records below `sharedEndOffset`, and only this cluster has
+        // the later records.
         guard failoverEpoch >= 0 else { return (cut.sharedEndOffset, 0) }
         return (cut.endOffset, max(0, cut.failoverMarkerCount))
     }

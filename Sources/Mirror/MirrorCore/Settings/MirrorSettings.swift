@@ -116,7 +116,8 @@ package struct MirrorSettings {
     ]
 
     /// Makes a mirror with many topics compare the topic configs of the two clusters less often. For every
-    /// `topicsPerRefreshInterval` topics, the time between two comparisons grows by one `refreshInterval`.
+    /// `topicsPerRefreshInterval` topics, the time between two comparisons grows by one `refreshInterval`. The added
+    /// time is at most `comparisonDelayMax`.
     private static let topicsPerRefreshInterval = 10
     private static let comparisonDelayMax = Duration.seconds(55)
 

@@ -36,9 +36,9 @@ final class CutSearch {
     private static let waitTimeout = Duration.seconds(1)
     /// How long the mirror pipelines its requests for the source cluster's high watermarks (see `PipelinedReadings`).
     ///
-    /// The mirror samples the high watermarks to find offsets at which a failover would split no transaction. If the
-    /// samples are too far apart for that purpose, the mirror turns on pipelining for this duration, which yields more
-    /// frequent samples.
+    /// The mirror reads the high watermarks repeatedly to determine the order of the source's transactions. If the
+    /// order remains unclear, the mirror cannot choose offsets for a failover. It then turns on pipelining for this
+    /// duration, in order to read the high watermarks more often.
     private static let overlapDuration = Duration.seconds(60)
 
     private let coordinator: MirrorCoordinator
@@ -125,9 +125,10 @@ final class CutSearch {
         if coordinator.topologyCache.covers(attempt) {
             attempt.confirmedHighWatermarks = coordinator.topologyCache.confirmedHighWatermarks
         }
-        // Decide whether to pipeline the requests for the source cluster's high watermarks. Pipelining helps only if
-        // the round-trip time to that cluster is long. However, the mirror measures the round-trip time with pipelined
-        // requests. So pipelining is always allowed in the first attempt to find failover offsets (`deadline` is nil).
+        // Pipeline the requests for the source cluster's high watermarks only until `overlapEndTime`, and only if the
+        // round-trip time to that cluster is long. Ignore the round-trip time in this search's first attempt
+        // (`deadline` is nil). Otherwise pipelining would never start, because the mirror measures the round-trip time
+        // only while it pipelines.
         let isUseful =
             deadline == nil || coordinator.roundTrips.shortest >= PipelinedReadings.roundTripMin
         guard isUseful, loop.now < coordinator.overlapEndTime else {
@@ -138,13 +139,12 @@ final class CutSearch {
         PipelinedHighWatermarkReader(of: partitions, in: topology, for: coordinator).run {
             [self] readings, failure in
             let roundTrip = coordinator.roundTrips.shortest
-            // Record whether `attempt` relies on an assumption about network delays.
+            // Record whether the order of the high watermark responses relies on an assumption about network delays.
             //
-            // The mirror has sent its requests without waiting for the responses, and needs to know the order in which
-            // the source brokers executed them. A single broker executes the requests in the order in which they were
-            // sent. With several brokers, the mirror infers the order of overlapping requests from their send and
-            // receive times. For that inference, the mirror assumes that no request was much faster than the shortest
-            // measured round trip.
+            // The mirror sent several requests at once, and must know in which order the source cluster executed them.
+            // A single broker executes requests in the order in which they were sent. With several brokers, the mirror
+            // infers the order from the send and receive times. It assumes that no request was much faster than the
+            // shortest measured round trip.
             attempt.assumesLinkDelay =
                 topology.brokers.count > 1
                 && readings.assumesLinkDelay(shortestRoundTrip: roundTrip)
@@ -154,9 +154,9 @@ final class CutSearch {
                     producersWithoutPendingMarkers: reading.producersWithoutPendingMarkers)
             }
             sourceFailure = sourceFailure ?? failure
-            // Read the high watermarks again, one request at a time, if `attempt` does not have enough responses yet.
-            // Responses can be missing because `orderedReadings` drops each pipelined response whose place in the
-            // execution order is uncertain.
+            // `attempt` needs a fixed number of high watermark responses. It may have fewer, because `orderedReadings`
+            // drops a response if it cannot tell in which order the source brokers executed the requests. Get the
+            // missing responses now, one request at a time.
             continueReadings(of: attempt)
         }
     }

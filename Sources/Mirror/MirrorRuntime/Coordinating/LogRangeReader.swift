@@ -90,12 +90,13 @@ final class LogRangeReader {
         }
     }
 
-    /// Returns `listed`, which holds the results of ListOffsets requests, with one offset added for each of
-    /// `partitions`. The added offsets come from the Fetch `responses`. They are high watermarks if `spec` is
-    /// `.latest`, and log start offsets otherwise.
+    /// Reads one offset for each of `partitions` from the Fetch `responses`, and returns these offsets together with
+    /// the offsets in `listed`. The method reads high watermarks if `spec` is `.latest`, and log start offsets
+    /// otherwise.
     ///
     /// - Parameter partitions: The partitions without recent writes. Fetch is a cheap way to read their offsets,
     ///   because an incremental Fetch response omits unchanged partitions.
+    /// - Parameter listed: The offsets that ListOffsets requests have returned for the other partitions.
     private func adding(
         _ spec: OffsetSpec, of partitions: [TopicPartition], from responses: [Responses],
         to listed: Offsets

@@ -67,8 +67,9 @@ extension MirrorCoordinator {
                 guard let configs = found.value?.configs else { return then(nil) }
                 source.candidates(configs, comparing: Set(names), in: topology) {
                     [self] candidates, failure in
-                    // `failure` is set if a partition of the former source cluster could not be read. The comparison
-                    // then covers only the other partitions, so keep reporting the topics that had already diverged.
+                    // `failure` is set if a partition of the former source cluster could not be read. A divergence in
+                    // that partition would now go unnoticed, so keep reporting the topics that are known to have
+                    // diverged.
                     let known = failure == nil ? [] : divergedTopics
                     manager.queryProgress(ClusterMirrorQuery(mirrorName: name)) { progress in
                         let result = Result {

@@ -304,10 +304,10 @@ extension MirrorCoordinator {
     /// Submits independent metadata changes one at a time, so that a rejected change does not block the other changes.
     /// After the last change, `then` receives the revision of the mirror's metadata.
     ///
-    /// If a change fails with a retriable error, this method stops and passes the error to `then`. The remaining
-    /// changes are not applied, so a new topic may still be missing from the mirror. The mirror then postpones
-    /// computing the offsets at which a failover truncates the logs. Otherwise these offsets could split a transaction
-    /// that also wrote to the missing topic.
+    /// After a retriable error or a revision conflict, this method skips the remaining changes and passes the error to
+    /// `then`. The error makes the mirror postpone computing the offsets at which a failover truncates the logs. This
+    /// is necessary because a skipped change may add a topic to the mirror. Offsets that were computed without that
+    /// topic could split a transaction that wrote to it.
     private func submit(
         _ changes: ArraySlice<(change: ClusterMirrorChange, newTopic: Identifier?)>,
         at revision: Int64,

@@ -39,9 +39,9 @@ extension MirrorCoordinator {
             cut.times = cut.times.mapValues { _ in time }
             history.recordUnchanged(of: topics.filter(\.state.phase.isCopying), until: time)
             store(cut, planner) { [self] error in
-                // The shortcut for a source cluster without new writes has failed to store its result. Turn the
-                // shortcut off. The coordinator then uses the regular procedure to compute and store the offsets for a
-                // failover. That procedure reports the error if it occurs again.
+                // If the metadata update has failed, stop treating the source cluster as idle. The coordinator then
+                // recomputes and stores the failover offsets as it does for an active source. That code reports the
+                // error if it occurs again.
                 if error != nil { idleSource = nil }
                 then()
             }
@@ -56,9 +56,8 @@ extension MirrorCoordinator {
         guard idle.hasPartitions else { return then(true) }
         // While the mirror reads the source's `__consumer_offsets`, there is no need to poll the group coordinators.
         //
-        // However, the mirror may still store group offsets that it fetched from the coordinators before it could read
-        // that topic. These offsets can be out of date. In that case, pass false to `then`, so that the mirror replaces
-        // them.
+        // However, the mirror's saved group offsets may still come from an earlier poll (`hasExactOffsets` is false).
+        // Such offsets can be out of date. In that case, report a change, so that the mirror replaces them.
         guard !reader.isReading else {
             return then(currentPlanner()?.mirror.hasExactOffsets == true)
         }

@@ -45,9 +45,9 @@ final class MirrorCoordinator {
     /// The time until which the mirror pipelines its requests for the source cluster's high watermarks (see
     /// `PipelinedReadings`).
     ///
-    /// The mirror samples the high watermarks to find offsets at which a failover would split no transaction. If the
-    /// samples are too far apart for that purpose, the mirror turns on pipelining for a while, which yields more
-    /// frequent samples.
+    /// The mirror reads the high watermarks repeatedly to determine the order of the source's transactions. If the
+    /// order remains unclear, the mirror cannot choose offsets for a failover. It then turns on pipelining for a while,
+    /// in order to read the high watermarks more often.
     var overlapEndTime = Instant.zero
     var roundTrips = PipelinedReadings.RoundTrips()
     /// The IDs of the source cluster's topics. The coordinator refreshes this set each time it is about to compute new

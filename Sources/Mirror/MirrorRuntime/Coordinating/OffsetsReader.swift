@@ -55,12 +55,12 @@ final class OffsetsReader {
     private let loop: any EventLoop
     private let entropy: any RandomSource
     private var targets: [TopicPartition: Target] = [:]
-    /// The time up to which this reader must read `__consumer_offsets` to count as caught up, or nil if the reader has
-    /// caught up in all partitions. The mirror waits for the reader to catch up before it chooses the group offsets
-    /// that a failover would commit.
+    /// This reader counts as caught up once it has read everything that the source cluster wrote to
+    /// `__consumer_offsets` before this time. The value is nil if the reader has caught up in all partitions. The
+    /// mirror waits for the reader to catch up before it chooses the group offsets that a failover would commit.
     ///
-    /// This time stays fixed while the reader is behind. If the time kept advancing, a reader with a constant lag would
-    /// never reach it.
+    /// The time stays fixed while the reader is behind. If the time kept advancing, a reader with a constant lag would
+    /// never catch up.
     private var requiredTime: Timestamp?
     /// The time since which each partition's fetches have failed.
     private var failingSince: [TopicPartition: Instant] = [:]

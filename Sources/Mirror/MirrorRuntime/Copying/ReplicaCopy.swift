@@ -175,12 +175,10 @@ final class ReplicaCopy: CopyTarget {
         }
     }
 
-    /// True if this cluster has deleted old records that it should still have, and that the mirror's source cluster
-    /// still has. During a failback (mirroring back to the original cluster), the mirror must then copy the whole log
-    /// again.
+    /// True if the mirror's source cluster has old, unexpired records that this cluster has already deleted. During a
+    /// failback (mirroring back to the original cluster), the mirror must then copy the whole log again.
     ///
-    /// Expired records do not count. The deleted records are assumed to have expired if the oldest remaining local
-    /// batch is already past the retention time.
+    /// The deleted records count as expired if the oldest remaining local batch is already past the retention time.
     private var lacksSharedRecords: Bool {
         let log = partition.log
         guard copy.sourceStart < min(log.earliestOffset, start) else { return false }
@@ -236,8 +234,8 @@ final class ReplicaCopy: CopyTarget {
         // The source cluster's compaction can remove a tombstone before the mirror has copied it. To detect a missed
         // tombstone, `copy.check` compares the local log with the source's batches in `response`.
         //
-        // The comparison resumes at the offset `copy.check.position`. Do nothing if that offset is below the local log
-        // start offset. The next call of `append` advances `position` to the log start offset.
+        // The comparison resumes at `copy.check.position`. If the local log no longer contains that offset, skip this
+        // response. The next call of `append` moves the position forward to the log start offset.
         guard isCurrent, copy.check?.position ?? .none >= partition.log.logStartOffset else {
             return
         }

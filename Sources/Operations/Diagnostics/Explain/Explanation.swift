@@ -62,8 +62,9 @@ public struct Explanation: Sendable {
             return "\(subject) shows no problem, but some evidence is missing."
         }
         let first = findings.first { $0.severity > .note && Self.state(of: $0) == state }
-        // The summary normally names the finding `first` as the cause. If `first` is marked as a possible symptom of an
-        // error in the cluster, name that error instead: it is the first finding with the severity `error`.
+        // Choose the finding to name as the cause. Normally this is the finding that determined the state (`first`).
+        // However, that finding may be only a symptom of an error in the cluster. In that case, choose the earliest
+        // finding with the severity `error`.
         let cause =
             first?.isAttributedToCluster == true ? findings.first { $0.severity == .error } : first
         return "\(subject) is \(state.rawValue)." + (cause.map { " " + $0.problem } ?? "")

@@ -51,11 +51,12 @@ extension ClusterDescription {
         healthReport?.isMetadataStale == true && healthReport?.metadataAge != nil
     }
 
-    /// Returns true if the server that sent this description of the cluster is known to have no active controller.
+    /// Returns true if the cluster is known to have no active controller. `self` is a server's description of the
+    /// cluster.
     ///
-    /// Without an active controller, a DescribeQuorum request to a broker times out. But a slow network causes the same
-    /// timeout. This method therefore returns true for a timeout only if the broker also reports that it has lost
-    /// contact with the controller.
+    /// Without an active controller, a DescribeQuorum request to a broker times out or loses its connection. But
+    /// network problems cause the same errors. This method therefore returns true for these errors only if the broker
+    /// also reports that it has lost contact with the controller.
     ///
     /// - Parameter error: The error of a DescribeQuorum request to the same server.
     func lacksController(quorumError error: ClientError) -> Bool {

@@ -76,8 +76,8 @@ package actor ClusterProbe {
     /// Probes the cluster. If connection errors or timeouts suggest a failure, the method repeats the probe to find out
     /// whether the failure persists. Returns the outcome of the last probe that ran to completion.
     ///
-    /// The method stops repeating when the total time reaches `confirmationTime`. If a request of the latest probe has
-    /// timed out, the limit is two thirds of `operationTimeout` instead.
+    /// The method normally repeats the probe for up to `confirmationTime`. If a timeout is the only evidence for a
+    /// suspected failure, the method repeats the probe for up to two thirds of `operationTimeout` instead.
     package func probeUntilConfirmed() async -> Outcome {
         let start = SystemClock.monotonic()
         var outcome = await run(awaitsAllServers: true)

@@ -119,9 +119,9 @@ package struct ProbeRound: Sendable {
 
     /// Returns the result of the DescribeQuorum request to the server `source`.
     ///
-    /// There is one exception. If `source` is a standby controller, it rejects the request even though it may know an
-    /// active controller. That rejection does not show that the quorum is lost. If a request to any server has timed
-    /// out in this situation, the method returns the timeout error instead.
+    /// A standby controller rejects DescribeQuorum even if the quorum is healthy. So if `source` is a controller that
+    /// knows an active controller, its error says little about the quorum. In that case, the method looks for a server
+    /// whose request has timed out. If there is such a server, the method returns that timeout error instead.
     private func quorumResult(of source: (address: ServerAddress, cluster: ClusterDescription))
         -> Result<QuorumDescription, ClientError>
     {

@@ -34,8 +34,8 @@ package final class BrokerSessionTable: Sendable {
         /// heartbeat must wait for the controller to handle it.
         fileprivate let requestsChange: Bool
 
-        /// The response to this heartbeat may renew the broker's lease only if the voters have confirmed, at this time
-        /// or later, that this controller still leads the quorum (decision 0010).
+        /// The voters' last confirmation that this controller leads the quorum must not be older than this time.
+        /// Otherwise, the heartbeat response must not extend the broker's right to lead partitions (decision 0010).
         package var confirmationMin: Instant { arrival - ControllerSettings.confirmationAgeMax }
     }
 

@@ -345,10 +345,10 @@ extension ControllerDriver {
         let (request, pendingBefore) = (heartbeat.request, controller.lastPendingOffset)
         let reply: BrokerHeartbeatReply
         do throws(ControllerError) {
-            // Process the heartbeat even if the controller is overloaded, so that the broker's session is extended.
-            // While the controller is busy, the thread that runs Raft can answer heartbeats in its place. The broker
-            // may thus already have a response, which lets the broker act as a partition leader for longer. The
-            // broker's session must not expire during that time.
+            // Always extend the broker's session, even if the controller is overloaded. The Raft thread answers
+            // heartbeats while the controller is busy, so it may already have answered this heartbeat. That answer
+            // allows the broker to keep leading its partitions for a certain time, and the session must not expire
+            // within that time.
             reply = try perform { controller, _ throws(ControllerError) in
                 try controller.heartbeat(request, now: loop.clock)
             }

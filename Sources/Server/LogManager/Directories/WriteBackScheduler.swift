@@ -83,11 +83,11 @@ final class WriteBackScheduler: Sendable {
     ///
     /// - Parameters:
     ///   - load: The log directory's load, as measured by the calling event loop. `load.lastCommit` is the time at
-    ///     which the directory last began to make appends durable. That time can safely be outdated, because the
-    ///     scheduler keeps the latest time that any event loop has passed.
+    ///     which the directory last began to make appends durable. An outdated `lastCommit` is harmless, because the
+    ///     scheduler uses the latest value that it has received from any event loop.
     ///   - firedTimer: The deadline of the timer that has triggered this call, or nil if no timer has triggered it.
-    /// - Returns: The time at which the caller must call this method again, by setting a timer. The result is nil if no
-    ///   new timer is needed.
+    /// - Returns: The time for which the caller must set a timer that calls this method again, or nil if no new timer
+    ///   is needed.
     func advance(under load: Queue.Load, firedTimer: Instant?, now: Instant) -> Instant? {
         var load = load
         load.pressure = max(load.pressure, journal?.usedFraction ?? 0)

@@ -306,7 +306,8 @@ package final class LogMaintenanceScheduler {
     /// Closes all logs, empties the journals, and writes the checkpoint files and the clean shutdown marker.
     ///
     /// While the node runs, each log directory contains a guard subdirectory, which prevents Apache Kafka from starting
-    /// on that log directory (`KafkaGuard`, decision 0508). This method removes the guards as its last step.
+    /// on that log directory (`KafkaGuard`, decision 0508). After writing the marker, this method removes the guard
+    /// from each log directory that Kafka can safely use. The other log directories keep their guards.
     package func closeLogs(epoch: BrokerEpoch, _ done: @escaping @Sendable () -> Void) {
         isStopped = true
         // If the logs are still loading, leave them as after a crash, without checkpoints or a clean shutdown marker.

@@ -29,18 +29,16 @@ extension Partition {
     }
 
     /// Returns the log end offset, and the end offsets of the latest `epochCount` leader epochs in ascending order. The
-    /// controller compares these values across the replicas to elect a leader.
-    ///
-    /// The result omits each epoch in which this replica was the leader but appended no record. Such an epoch does not
-    /// make the log more complete.
+    /// controller compares these values across the replicas to elect a leader. The result omits epochs without records.
     ///
     /// Corruption can make a log look longer than it is, because no checksum covers a batch's base offset or leader
     /// epoch. The result therefore excludes two kinds of suspicious records:
     ///
     /// - All records from the first batch whose leader epoch is higher than the partition's current leader epoch.
-    /// - Records that log recovery has marked as unreliable, as long as they are the last records in the log. If the
-    ///   replica has since fetched further records, a leader has confirmed the log's end. Excluding the records in that
-    ///   case could let a shorter log win the election.
+    /// - Records at the end of the log that log recovery has marked as unreliable.
+    ///
+    /// Unreliable records do count once the replica has fetched further records after them, because a leader has then
+    /// confirmed the log's end. Excluding confirmed records could let a shorter log win the election.
     func logSummary(epochCount: Int) -> (endOffset: Offset, epochEnds: [OffsetAndEpoch]) {
         var epochEnds: [OffsetAndEpoch] = []
         let impossibleEpoch = log.epochEntries.first { $0.epoch > assigned.leaderEpoch }

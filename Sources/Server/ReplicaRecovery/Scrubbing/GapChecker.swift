@@ -13,8 +13,8 @@ internal import Telemetry
 /// log was recovered without that file.
 ///
 /// The checker fetches the offsets of each gap from other replicas. A follower asks the leader, and a leader asks all
-/// other replicas. If none of them has records in the gap, the gap is harmless. If a replica has such records, the
-/// checker marks them as missing from the local log, and the log scrubber repairs the log.
+/// other replicas. `GapComparison` decides whether the local log should have the fetched records. If it should, the
+/// checker marks the records as missing, and the log scrubber repairs the log. Otherwise, the gap is harmless.
 ///
 /// The checker handles one partition at a time. It is confined to the shard's event loop.
 final class GapChecker {
@@ -205,8 +205,9 @@ final class GapChecker {
 
     private func confirm(_ partition: Partition) {
         // `confirmGaps` records that the log's offset gaps are not caused by lost segments, and the broker then never
-        // checks the gaps again. Do not call it while the log is known to have lost records. That loss may not be saved
-        // on disk yet. After a restart, only another check of the gaps would find the loss again.
+        // checks the gaps again. If the partition has other replicas, skip the call while the log is known to have lost
+        // records. That loss may not be saved on disk yet. After a restart, only another check of the gaps would find
+        // the loss again.
         guard partition.log.health.missingRanges.isEmpty || partition.assigned.replicas.count == 1
         else {
             return

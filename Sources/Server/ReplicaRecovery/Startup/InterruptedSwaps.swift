@@ -31,9 +31,9 @@ struct InterruptedSwaps {
             + futures.filter { areAllDirectoriesOnline && !isComplete($0.path) }
         var present = Set(contents.values.flatMap { $0.logs.map(\.partition) })
         for (directory, name, path) in futures where present.insert(name).inserted {
-            // The partition has no current log. A normal swap starts when the future log is complete, and renames the
-            // current log to `*-delete`. If there is no such directory, the current log was lost, possibly before the
-            // future log had caught up.
+            // The partition has no current log. Normally, the broker has renamed that log to `*-delete` because the
+            // future log was complete and was about to replace it. If no `*-delete` log exists, the current log was
+            // lost instead. The future log may not have caught up by then, so mark it as incomplete.
             if !evidence.hasDeletedLog(forLogAt: path) {
                 try markAsIncomplete(name, at: path)
             }

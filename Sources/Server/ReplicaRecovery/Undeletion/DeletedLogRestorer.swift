@@ -175,8 +175,9 @@ package final class DeletedLogRestorer: DeletedLogListener {
         let deleted = context.image.deletedTopic(owningLogsOf: key.topicID)
         let source = PartitionKey(deleted?.id ?? key.topicID, key.partition)
         // A deleted topic can be restored under a new topic ID. The topic ID determines which event loop (shard) owns a
-        // log, so the deleted topic's log may belong to another shard. If that shard has not processed the deletion
-        // yet, the `deletedLog` lookup below finds nothing, although the log still exists.
+        // log, so the deleted topic's log may belong to another shard. Until that shard has processed the deletion,
+        // `deletedLog` does not find the log. So if the log may be on another shard, wait for it even if `deletedLog`
+        // finds nothing.
         let mayBeOnOtherShard = source != key && !state.reliesOnData(of: context.nodeID)
         guard mayBeOnOtherShard || replicaManager.storage.deletedLog(source)?.log.hasFiles == true
         else { return false }

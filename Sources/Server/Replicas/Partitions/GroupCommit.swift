@@ -223,9 +223,9 @@ final class GroupCommit {
 extension Partition: FlushableReplica {
     package func flushWriteFailed(_ error: LogError, in directory: LogDirectoryHandle) {
         guard error.isNoSpace else { return replicaManager.failDirectory(directory, error, name) }
-        // The disk had no space for the batches that the log still holds in memory, so mark the directory as full. A
-        // separate file reserves disk space for such batches, and that space is used up. Do not free any of the
-        // directory's main reserve (`DiskReserve`), because these batches are not allowed to use it.
+        // The disk had no space for the batches that the log buffers in memory, so mark the directory as full. Do not
+        // free the directory's emergency space (`DiskReserve`) for these batches. They are only allowed to use the
+        // space that `TailBudget` reserves for them, and that space is already used up.
         guard directory.markFull() else { return }
         context.node.log.error(
             "diskFull", ["directory": directory.path, "partition": name, "cause": error])

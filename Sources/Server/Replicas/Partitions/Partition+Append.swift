@@ -42,8 +42,8 @@ extension Partition {
         guard part.isFromCoordinator || replicaManager.descriptors.mayOpenFiles() else {
             return .rejected(.failure(.kafkaStorageError, "The broker has too many open files."))
         }
-        // Reject the batch with a retriable error if appends are blocked. This happens only after the Produce request
-        // has timed out: until its deadline, the request waits in a queue for the block to end.
+        // Reject the batch with a retriable error if appends are blocked. A transaction marker is rejected at once.
+        // Other batches first wait in a queue for the block to end, and are rejected here if their request times out.
         guard !areAppendsBlocked else { return .rejected(.failure(.notLeaderOrFollower)) }
         if acknowledgement == .all, leader?.hasEnoughInSync == false, let leader {
             return .rejected(
@@ -163,9 +163,9 @@ extension Partition {
     /// reached.
     ///
     /// To save a lookup for most batches, this method checks in advance whether the producer is new only if the batch's
-    /// sequence number is 0. For any other sequence number, the log's append fails if the producer is new. After that
-    /// failure, this method checks the memory limit. If there is room for the producer, the method calls itself again
-    /// with `isProducerAdmitted` set to true.
+    /// sequence number is 0. For any other sequence number, the log's append fails if the producer is new. If the
+    /// producer is allowed to start at that sequence number and there is memory for its state, the method then calls
+    /// itself again with `isProducerAdmitted` set to true.
     private func append(
         _ batch: RecordBatchView, of part: PartitionProduceRequest, epoch: LeaderEpoch,
         isProducerAdmitted: Bool = false

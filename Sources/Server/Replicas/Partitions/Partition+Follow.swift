@@ -32,13 +32,13 @@ extension Partition {
             replicaManager.followerListener?.followerOffsetsChanged(self)
             return
         }
-        // Normally, keep the records below the divergence offset (`point`). Remove all local records instead if both of
-        // these conditions hold:
+        // Normally, keep the records below the divergence offset (`point`). Remove all local records instead if they
+        // cannot be verified, which is the case if both of these conditions hold:
         //
-        // - An operator confirmed a recovery of the metadata quorum while this broker was down (docs/design/quorum.md).
-        //   The confirmation therefore did not check this broker's records.
-        // - The leader's log starts at or after `point`, for example because of retention. The earlier local records
-        //   therefore cannot be compared with the leader's log.
+        // - This broker was down when an operator ran `confirm-recovery` after a recovery of the metadata quorum
+        //   (docs/design/quorum.md). That command checks only the records of running brokers.
+        // - The leader has no records below `point` to compare with the local records, for example because of
+        //   retention.
         //
         // The broker saves a copy of the removed records for the operator.
         let isUnexamined = context.isDeletionHeld && !context.image.deletionHold.coversAllNodes

@@ -34,12 +34,12 @@ extension Partition {
     /// Returns true if this replica must remove an *empty epoch* from the end of its leader epoch cache. An empty epoch
     /// is a leader epoch in which no record was written.
     ///
-    /// A mirrored log normally must remove that epoch. Otherwise, the log would reject the source cluster's batches
-    /// that have a lower epoch.
+    /// A mirrored log normally must remove the empty epoch. Otherwise, the log would reject the source cluster's
+    /// batches that have a lower epoch.
     ///
-    /// The exception is a follower whose records have all been deleted. The follower might have been offline during a
-    /// failback, which turned its topic into a mirror of the other cluster's topic. The follower keeps the empty epoch,
-    /// because nothing else would show that its log is older than the failback.
+    /// The exception is a follower whose records have all been deleted. Its topic might have become a mirror (in a
+    /// failback) while the follower was offline. In that case, the follower's log is outdated. With no records left,
+    /// only the empty epoch reveals that the log is outdated, so the follower keeps the epoch.
     func mustDropEmptyEpoch(asLeader isLeader: Bool) -> Bool {
         let isPurged = log.logStartOffset > .zero && log.logStartOffset == log.logEndOffset
         return keepsSourceEpochs && (isLeader || !isPurged)
@@ -101,11 +101,12 @@ extension Partition {
             return .rejected(.failure(.policyViolation, message))
         }
         // The request writes the commit or abort marker of a transaction that ran in this cluster. A mirrored log
-        // normally has only records from the source cluster, so acknowledge the marker without appending it. Return a
-        // retriable error instead in two cases, in which the partition may have records of the transaction:
-        // - A failover is making the topic writable. Another replica may already have accepted such records.
-        // - A failback is turning the topic into a mirror again, and has not yet removed the records that were produced
-        //   in this cluster. If the failback is cancelled, these records stay and need the marker.
+        // normally has no records of such a transaction, so acknowledge the marker without appending it.
+        //
+        // In two cases, the transaction may have records in this partition, so return a retriable error:
+        // - A failover is making the topic writable. Another replica may already have accepted produce requests.
+        // - The topic is becoming a mirror again (a failback), but still has the records that were produced in this
+        //   cluster. If the failback is cancelled, these records stay and need the marker.
         return topic.phase == .stopping || mirror.cut.keepsOwnRecords
             ? .rejected(.failure(.notLeaderOrFollower))
             : .appended(ProducePartitionResult(), requiredOffset: .zero)
@@ -148,12 +149,12 @@ extension Partition {
     /// For an ordinary log, the result is `offset` or the log start offset, whichever is higher. For a log that is
     /// mirrored from another cluster, the result can be below the log start offset.
     ///
-    /// During a failback (mirroring back into the former source cluster), a truncation at `offset` can lose a key
-    /// entirely: compaction has removed the key's old record, and the truncation would remove the newer record. If that
-    /// is possible, this method returns an offset that empties the log, and the mirror copies the whole log again.
+    /// A failback (mirroring back into the former source cluster) needs special care. Compaction may have removed a
+    /// key's old record, and a truncation at `offset` may remove the key's newer record. If a key could be lost in this
+    /// way, the result is an offset that empties the log. The mirror then copies the whole log again.
     ///
-    /// A failover can interrupt the failback. A newly elected leader then empties its log under the same condition. If
-    /// it does, the failover is reported as incomplete.
+    /// This rule also applies to a leader that is elected when a failover interrupts the failback. If that leader
+    /// empties its log, the failover is reported as incomplete.
     func truncationTarget(removingFrom offset: Offset) -> Offset {
         guard let mirror else { return max(offset, log.logStartOffset) }
         // Check whether this replica became the leader during an unfinished failback (mirroring back into the former
@@ -176,10 +177,9 @@ extension Partition {
     /// remove the newer record too.
     func mayLackSharedRecords(below offset: Offset) -> Bool {
         guard let mirror else { return false }
-        // `cleanedUpTo` shows only how far this replica has compacted its own log. The replica may also have fetched
-        // records that a leader had already compacted, which leaves offset gaps. In a failover, such gaps come from the
-        // source cluster and are harmless. They matter only in a failback, which mirrors back into the former source
-        // cluster.
+        // `cleanedUpTo` covers only this replica's own compaction. The replica may also have fetched records that a
+        // leader had already compacted. Check for this only in a failback, which mirrors back into the former source
+        // cluster. In a failover, the offset gaps in fetched records come from the source cluster and are harmless.
         //
         // A failback normally truncates the log in the phase `logTruncation`, but a replica that was down in that phase
         // truncates later. To cover such a replica, also assume a failback if `offset` is at or below
@@ -191,12 +191,13 @@ extension Partition {
 
     /// Returns true if this replica may have fetched from a leader that had already compacted its log past `offset`.
     ///
-    /// A Fetch response does not say how far the leader has compacted, so this method looks for the offset gaps that
-    /// compaction leaves. The result is true in either of these cases:
+    /// A Fetch response does not say how far the leader has compacted, so this method looks for signs of compaction in
+    /// the local log. The result is true in either of these cases:
     ///
-    /// - This log has a gap at or above `offset`.
-    /// - The fetched batches had a gap below `offset`, and this log has records other than transaction markers at or
-    ///   above `offset`.
+    /// - The log is known to be compacted at or above `offset`, for example because it has an offset gap there.
+    /// - The topic is compacted, the replica has fetched batches with an offset gap, and the log has data records at or
+    ///   above `offset`. The gap shows that the leader has compacted its log, and that compaction may have reached
+    ///   these records too.
     private func mayHaveCopiedCompaction(beyond offset: Offset) -> Bool {
         log.isCompacted(from: offset)
             || settings.cleaning != nil && log.copiedGapEnd > log.logStartOffset
@@ -264,9 +265,9 @@ extension Partition {
             var end = Offset(mirror.cut.endOffset)
             if mirror.topic.phase == .stopping { end = try endOfLastBatch(below: end) }
             guard end < log.logEndOffset else {
-                // The log has no records to remove. However, `hasRecordsBeyondCut` is still true, because the log's
-                // latest leader epoch is from before the failover. The replica cannot lead while that property is true.
-                // Add the current leader epoch to the log, which makes the property false.
+                // The log has no records to remove. However, the replica cannot lead while `hasRecordsBeyondCut` is
+                // true. Start the current leader epoch in the log. The log's latest epoch is then no longer from before
+                // the failover, so `hasRecordsBeyondCut` becomes false.
                 try log.beginEpoch(assigned.leaderEpoch)
                 return becomeLeader(assigned, isFromResponse: false)
             }

@@ -57,7 +57,7 @@ extension Partition {
     }
 
     /// Stops rebuilding this replica from the leader's log, and discards the incomplete new log. If the replica was
-    /// also moving to another log directory, this method restarts the move.
+    /// also moving to another log directory, this method restarts the move, unless that directory is offline or full.
     func abandonCopyFromLeader() {
         guard lifecycle.source == .leader, let target = future?.directory else { return }
         discardReplacement()

@@ -143,9 +143,9 @@ extension Partition {
         // copy could lack records:
         // - This log has an offset gap that has not been checked against another replica. The gap may be a lost segment
         //   whose records the follower still has.
-        // - This leader was just elected, and its high watermark still lies inside the compacted part of the log.
-        //   Compaction may have left a key's only record above the high watermark. If the follower stopped copying at
-        //   the high watermark, the copy would lack that key.
+        // - This leader was just elected, and its high watermark is still below the end of the compacted records.
+        //   Compaction may have removed a key's older records and kept only a record above the high watermark. A copy
+        //   that ends at the high watermark would have no record for that key.
         guard log.health.unconfirmedGaps.isEmpty,
             isHighWatermarkCurrent || !log.isCompacted(from: highWatermark)
         else { return .failure(.offsetNotAvailable) }

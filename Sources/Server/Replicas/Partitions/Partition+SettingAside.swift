@@ -127,7 +127,7 @@ extension Partition {
         guard context.isDeletionHeld else { return removal.impact ?? .possiblyCommitted }
         // An operator has recovered the metadata quorum, and has not confirmed the recovery yet. The recovered ISR can
         // be outdated, so the current leader might lack committed records. The records that this replica removes can
-        // then look uncommitted although they were committed. To be safe, assume a worse case:
+        // then look uncommitted although they were committed. To be safe, classify them more cautiously:
         //
         // - If the removed records look safe to delete (`removal.impact` is nil), treat them as possibly committed.
         // - Otherwise, treat them as committed.

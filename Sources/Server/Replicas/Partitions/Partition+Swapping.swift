@@ -39,8 +39,8 @@ extension Partition {
             {
                 try Self.renameDurably(moved.log.directory, to: path, on: fileSystem)
             }
-            // Record on disk that the future log is complete, by adding its unique ID to the name of the current log's
-            // directory. If the broker finds this name after a crash, it knows that the future log is safe to use.
+            // Rename the current log's directory, and include the future log's unique ID in the new name. If the broker
+            // finds this name after a crash, the broker knows that the future log is complete.
             return try log.renameForReplacement(moved.log.manifestHead.logID.uuid)
         } catch {
             // Undo the rename of the future log, but only if the current log has not been renamed. If the current log
@@ -52,8 +52,9 @@ extension Partition {
         }
     }
 
-    /// Returns the path that the future log's directory must have just before the future log replaces the current log.
-    /// If the broker crashes during the replacement, the next startup looks for the future log at this path.
+    /// Returns the path at which the next startup would look for the completed future log. The caller moves the future
+    /// log to this path before it replaces the current log, so that a crash during the replacement does not lose the
+    /// future log.
     private func completePath(of moved: FutureReplica) -> String {
         guard moved.directory === directory else { return moved.log.directory }
         return directory.path(ofFuture: name, moved.log.manifestHead.logID.uuid)

@@ -32,12 +32,12 @@ extension Partition {
         if syncState == .idle { replicaManager.groupCommit.add(self) }
     }
 
-    /// Acknowledges the records that were appended during an fsync, if the topic has `flush.before.ack=false`. Call
-    /// this method when the fsync ends.
+    /// Handles the records that were appended while an fsync was running, if the topic has `flush.before.ack=false`.
+    /// Call this method when the fsync ends.
     ///
-    /// Such a topic normally acknowledges records without syncing them. Transaction markers are an exception, because
-    /// they must be durable first. If the appended records include a marker, this method starts another fsync, and the
-    /// records are acknowledged when that fsync ends.
+    /// Normally, the method acknowledges these records without syncing them. If they need a sync first (see
+    /// `needsSyncBeforeAck`), the method starts another fsync instead, and the records are acknowledged when that fsync
+    /// ends. For example, a transaction marker needs a sync if `__transaction_state` has `flush.before.ack=true`.
     func acknowledgeUnsyncedRecords() {
         if !settings.flushBeforeAck, role != .idle { syncIfNeeded() }
     }

@@ -166,10 +166,10 @@ extension Partition {
         guard follower != nil || isWaitingToLead, !areAppendsBlocked, !lifecycle.isTruncating,
             offset > log.logEndOffset
         else { return }
-        // The log is about to be emptied and restarted at `offset`. A newly elected leader gets here if it finds that
-        // its log ends before the remote segments do. It cannot prove that remote storage has a copy of its local
-        // records. It therefore classifies these records as possibly committed, so that the broker saves them in a
-        // separate directory for an operator (docs/design/tiered-storage.md).
+        // Emptying the log removes all local records. A newly elected leader empties its log if the log ends before the
+        // remote segments end. Such a leader cannot prove that remote storage has a copy of its local records. Classify
+        // these records as possibly committed, so that the broker saves them in a separate directory for an operator
+        // (docs/design/tiered-storage.md).
         let removal = removalOfWholeLog(
             restartingAt: offset,
             impact: isWaitingToLead ? .possiblyCommitted : impact(ofRestartingAt: offset))

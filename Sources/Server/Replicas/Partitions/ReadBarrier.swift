@@ -69,11 +69,11 @@ extension Partition {
     /// The offset that the high watermark must reach before a consumer's read is served; nil if the read need not wait.
     var readBarrierOffset: Offset? {
         guard let leader else { return nil }
-        // A read must see all acknowledged records. `uncommittedAckEnd` covers the records of the current leader epoch,
-        // and `epochStart` covers the records of earlier epochs.
+        // A read must see all acknowledged records, so wait until the high watermark reaches two offsets:
         //
-        // The earlier epochs matter after a crash. The high watermark then restarts at its checkpointed value, and can
-        // stay below acknowledged records until the leader has synced its log.
+        // - `uncommittedAckEnd`: the end of the batches that this leader has accepted with `acks=0` or `acks=1`.
+        // - `epochStart`: the end of the records of earlier leader epochs. After a crash, the high watermark restarts
+        //   at its checkpointed value, and can stay below these records until the leader has synced its log.
         let end = max(uncommittedAckEnd, leader.epochStart)
         return end > highWatermark && leader.commitsWithoutFollowers ? end : nil
     }

@@ -326,10 +326,10 @@ package final class ReplicaLifecycleManager {
         }
         // If the topic can be undeleted, retain its log for a later undeletion.
         //
-        // There is one exception. After a recovery of the metadata quorum (`isHeld`), outdated metadata can show a
-        // topic as deleted although the topic is in use again. In that state, retain the log for undeletion only if
-        // this broker has seen a request to delete the replica. Otherwise (`isStray`), the code below keeps the log as
-        // a stray log.
+        // Skip this step if a recovery of the metadata quorum awaits confirmation (`isHeld`) and this broker has seen
+        // no request to delete the replica (`isStray`). The recovered metadata may be outdated, and may show a topic as
+        // deleted although the topic is in use again. The code below keeps such a log on disk, in a directory that is
+        // renamed as stray.
         if !(isStray && isHeld), replicaManager.deletedLogListener?.retain(partition) == true {
             return
         }

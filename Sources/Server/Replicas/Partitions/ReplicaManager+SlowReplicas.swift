@@ -96,9 +96,9 @@ extension ReplicaManager {
         for partition in tracked {
             partition.isMeasured = false
             guard let latencies = partition.leader?.takeLatencies(now: now) else { continue }
-            // Add the partition to `measuredPartitions` again if the leader is still waiting for a replica to
-            // acknowledge records. Normally an append, an acknowledgement or a follower's fetch adds the partition. If
-            // a replica hangs, it is possible that none of these events occurs, so that the hang would go unnoticed.
+            // If the leader is still waiting for a replica to acknowledge records, measure this partition in the next
+            // interval too. Normally, the next append, acknowledgement or follower fetch adds the partition to
+            // `measuredPartitions` again. But while a replica hangs, there may be no such event.
             trackLatencies(of: partition)
             for reading in latencies where reading.isCurrent && reading.replica != context.nodeID {
                 let total = totals[reading.replica] ?? (.zero, 0)

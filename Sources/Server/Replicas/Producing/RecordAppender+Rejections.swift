@@ -32,9 +32,9 @@ extension RecordAppender {
         for peer in peers {
             peer.runCoalesced { appender in
                 for rejected in batches {
-                    // The broker remembers this error, and uses it to reject the producer's next batch after the topic
-                    // has been created. At that point, UNKNOWN_TOPIC_OR_PARTITION would be wrong, so record
-                    // NOT_LEADER_OR_FOLLOWER instead.
+                    // Record NOT_LEADER_OR_FOLLOWER instead of UNKNOWN_TOPIC_OR_PARTITION. The broker returns the
+                    // recorded error code when it rejects the producer's next batch. That happens after the topic has
+                    // been created, so UNKNOWN_TOPIC_OR_PARTITION would be wrong.
                     _ = appender.replicaManager.retriableErrors.recordRejection(
                         of: rejected.batch, rejected.key, for: .notLeaderOrFollower, logEnd: .zero,
                         now: appender.context.loop.now)

@@ -173,9 +173,9 @@ final class ReplicaFetcher {
     /// Tells the leader that a log directory of this follower has stalled. The leader then removes the follower's
     /// lagging replicas from their ISRs at once.
     ///
-    /// The report is a Fetch request with a `MaxBytes` of 1. A follower reports a full disk in the same way
-    /// (docs/design/replication.md). The request is sent without waiting for pending syncs, so it keeps the previous
-    /// fetch offsets, up to which the logs are already durable.
+    /// The report is a Fetch request with a `MaxBytes` of 1, like the report of a full disk
+    /// (docs/design/replication.md). The follower sends this request without waiting for pending syncs. The request
+    /// repeats the previous fetch offsets, so that it does not acknowledge unsynced records.
     func reportStall() {
         isStallReportDue = true
         scheduleFetch()

@@ -12,8 +12,8 @@ enum FetchSessionLimits {
     /// The maximum number of partitions in a consumer's session that are unknown to the broker. They may be new or
     /// deleted.
     static let unknownPartitionsMax = 1_000
-    /// The maximum number of partitions in all consumer fetch sessions on one broker. A second limit, which is twice as
-    /// high, applies to the sum of the partitions in consumer sessions and follower sessions.
+    /// The maximum total number of partitions in a broker's consumer fetch sessions. A broker with little memory uses a
+    /// lower limit. Consumer sessions and follower sessions together can hold twice the broker's limit.
     static let partitionsMax = 500_000
     /// The number of fetch session slots that this broker provides to followers, for each log directory of each
     /// registered broker.

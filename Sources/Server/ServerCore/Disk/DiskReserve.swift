@@ -46,8 +46,8 @@ public final class DiskReserve: Sendable {
     /// clamped to the range from `sizeMin` to `sizeMax`.
     static let diskSizeDivisor: Int64 = 16
     static let stepCount: Int64 = 16
-    /// The disk size is divided by this value to compute a memory limit. The limit applies to the total size of the
-    /// record batches that the logs have not written to their segment files yet.
+    /// A log directory buffers record batches in memory before it writes them to segment files. The total size of these
+    /// batches is limited to the disk size divided by this value.
     static let diskToTailsRatio: Int64 = 64
 
     /// The full size of the disk reserve in bytes. Releasing reserved space does not change this value.

@@ -24,9 +24,9 @@ public final class SetAsideRegistry: Sendable {
     /// The descriptions of each replica's corrupt records whose repair has failed.
     private let corrupt = Mutex<[PartitionKey: [String]]>([:])
     private let changes = Atomic<Int>(0)
-    /// Tells whether an online log directory needs a new scan. A scan lists the records that were removed from the
-    /// directory's logs but kept on disk. Each value is the number of `requestScan` calls that had been made when the
-    /// directory's last completed scan began. If there have been more calls since then, a new scan is needed.
+    /// For each online log directory, the value that `changeCount` had when the directory's last completed scan began.
+    /// A scan lists the records that were removed from the directory's logs but kept on disk. A directory needs a new
+    /// scan if its value is below the current `changeCount`.
     private let scannedChanges = Mutex<[String: Int]>([:])
     private let held = Mutex<Bool?>(nil)
 
@@ -130,7 +130,7 @@ public final class SetAsideRegistry: Sendable {
     ///
     /// 1. The label of the category.
     /// 2. The number of entries.
-    /// 3. The total size of the entries in bytes.
+    /// 3. The total size in bytes for entries of the set-aside store, and 0 for the other categories.
     /// 4. Descriptions of the first few entries, joined by `", "`. Each starts with the partition name and a space.
     ///
     /// The labels are:

@@ -3,17 +3,16 @@ public import Wire
 
 /// The node-wide memory budget for responses that clients have not read yet. Safe to use from any thread.
 ///
-/// The node reacts to four levels of memory usage (docs/design/requests.md):
+/// The node takes a further measure each time the memory usage reaches one of four levels (docs/design/requests.md):
 ///
-/// 1. `copyLimit`: Fetch responses send all records directly from the segment files. Below this level, they copy small
-/// record sets into memory.
-/// 2. `limit`: A connection with unread responses cannot start another request. A read-only request with a large
-/// response waits until memory is free. Small responses and fetch responses never wait, so producers, consumers and
-/// followers can proceed.
-/// 3. `evictionLimit`: The node closes the connections of clients that do not read their responses. The node also does
-/// this below this level while any request waits for memory.
-/// 4. `hardLimit`: Some requests cannot wait for memory, such as requests that change data. If a large response to such
-/// a request would exceed this level, the node closes the request's connection.
+/// - `copyLimit`: Fetch responses stop copying small record sets into memory, and send them from the segment files.
+/// - `limit`: A connection with unread responses cannot start another request. A read-only request with a large
+///   response waits until memory is free. Small responses and fetch responses never wait, so producers, consumers and
+///   followers can proceed.
+/// - `evictionLimit`: The node closes the connections of clients that do not read their responses. While any request
+///   waits for memory, the node closes these connections regardless of the level.
+/// - `hardLimit`: Some requests cannot wait for memory, such as requests that change data. If a large response to such
+///   a request would exceed this level, the node closes the request's connection.
 public final class ResponseBudget: Sendable {
     /// The default size in bytes of the response memory budget.
     static let defaultLimit = 128 << 20

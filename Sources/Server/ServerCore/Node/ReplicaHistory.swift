@@ -92,13 +92,12 @@ public final class ReplicaHistory: Sendable {
     }
 
     /// Returns true if the partition's current leader is known to have every record that was committed in the leader
-    /// epoch `epoch`. The method requires all of these conditions:
+    /// epoch `epoch`. All of these conditions must hold:
     ///
     /// - The last shutdown of this broker was clean.
     /// - The partition has had no unclean election since `epoch`.
-    /// - The current leader has not restarted since its election, so it cannot have lost records in a restart. A
-    ///   restart increases the leader epoch, so the method checks that the current leader epoch (`current`) is still
-    ///   `epoch + 1`.
+    /// - The current leader epoch (`current`) is `epoch + 1`. A higher epoch could mean that the leader has restarted
+    ///   since its election, and has lost records in that restart.
     public func wasHandedOver(
         _ key: PartitionKey, after epoch: LeaderEpoch, in current: LeaderEpoch
     )

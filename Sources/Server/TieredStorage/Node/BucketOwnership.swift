@@ -59,16 +59,16 @@ final class BucketOwnership: Sendable {
         }
     }
 
-    /// Returns the bucket's owner object if this broker is allowed to try an automatic takeover, and nil otherwise. The
-    /// owner object records which cluster owns the bucket's key prefix. A takeover replaces that object.
+    /// Returns the owner object if this broker is allowed to try an automatic takeover, and nil otherwise. The owner
+    /// object is stored in the bucket, and names the cluster that owns the key prefix. A takeover replaces that object,
+    /// and an automatic takeover does so without an operator's confirmation.
     ///
-    /// A takeover is needed if the object does not list this broker's address, or if the broker cannot prove that its
-    /// cluster is not a clone of the owner. An automatic takeover needs no confirmation by an operator, but has these
-    /// conditions:
+    /// The result is nil if no takeover is needed, because the broker is already confirmed as a member of the owning
+    /// cluster. Otherwise, an automatic takeover is allowed if all of these conditions hold:
     ///
     /// - Automatic takeovers are enabled.
-    /// - The object contains this cluster's ID.
-    /// - If the object contains an ownership token, this cluster's metadata contains the same token.
+    /// - The owner object contains this cluster's ID.
+    /// - The owner object has no ownership token, or has a token that is also in this cluster's metadata.
     func claimableOwner(in context: ShardContext) -> BucketOwner? {
         guard context.takesOverAutomatically else { return nil }
         let owner: BucketOwner? = state.withLock {

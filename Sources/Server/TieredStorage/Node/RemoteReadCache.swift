@@ -163,10 +163,10 @@ final class RemoteReadCache: Sendable {
     let bytesMax: Int
     /// The preferred size in bytes of a block. A block is the largest download that a cache miss can start.
     let blockBytes: Int
-    /// The pool of the buffers that hold downloaded records. Both limits of the pool assume that the cache has its
-    /// default size. `buffersMax` is large enough to fill the whole cache. `freeBuffersMax` is the number of unused
-    /// buffers that the pool keeps for reuse. That number is large enough for all buffers that are freed in one round
-    /// of cache eviction.
+    /// The pool of the buffers that hold downloaded records. Its limits are chosen for a cache of the default size:
+    ///
+    /// - `buffersMax` allows enough buffers to fill the whole cache.
+    /// - `freeBuffersMax` lets the pool keep and reuse all buffers that one round of cache eviction frees.
     let piecePool = BufferPool(buffersMax: 640, freeBuffersMax: 64)
     private let queuedLoadsMax: Int
     private let gauge: Gauge

@@ -1,18 +1,18 @@
 internal import Model
 
-/// Counts the bytes that consumers have read from those partitions of a topic in which they have recently reached the
-/// end of the records in tiered storage.
+/// Remembers for a short time how many bytes consumers have read from a topic's remote segments. A partition's bytes
+/// are added when a consumer reaches the end of that partition's remote records.
 ///
 /// The broker limits how much a fetch can download from tiered storage. The limit grows with the bytes that the
-/// consumer has read from each partition. When the consumer reaches the end of a partition's remote records, this
-/// counter keeps that partition's bytes in the calculation for a short time. Without the counter, the limit would drop
-/// at the end of each partition, and a fast consumer of many small partitions would stay at the initial limit.
+/// consumer has read from its current partitions, plus the bytes in this counter. Without the counter, the limit would
+/// drop whenever the consumer finishes a partition. A fast consumer of many small partitions would then stay at the
+/// initial limit.
 struct FinishedReads {
-    /// The time after which the byte count drops to zero. Each call of `add` restarts this time.
+    /// How long this counter remembers the bytes that consumers have read. Each call of `add` restarts this time.
     ///
-    /// The byte count raises the limit for downloads from tiered storage. The higher limit applies to all consumers of
-    /// the topic, because the broker does not know which consumer read the bytes. The lifetime is short so that the
-    /// other consumers get the higher limit only briefly.
+    /// The counted bytes raise the limit for downloads from tiered storage. The broker does not know which consumer
+    /// read the bytes, so all consumers of the topic get the higher limit. A short lifetime ensures that the consumers
+    /// that did not read the bytes get the higher limit only briefly.
     private static let lifetime = Duration.seconds(2)
 
     private var bytes = 0
@@ -52,13 +52,12 @@ final class FetchDownloads {
     /// True if at least one remote read of this fetch has returned records, or will be retried after a download or a
     /// delay.
     var isProgressing = false
-    /// The number of bytes that consumers have recently read from partitions whose remote records they have now read to
-    /// the end. The broker counts these bytes per topic. This value is the highest count among the topics of this
-    /// fetch.
+    /// The bytes that consumers have recently read from finished partitions. A partition is finished when a consumer
+    /// has reached the end of its records in tiered storage. The broker counts these bytes per topic, and this value is
+    /// the highest count among the topics of this fetch.
     ///
-    /// The amount that a fetch is allowed to download starts at `initialBudget`, and grows with the bytes that the
-    /// consumer has read. A small partition ends before that amount can grow much. Adding this value lets the amount
-    /// keep growing for a consumer of many small partitions.
+    /// The more bytes a consumer has read, the more its fetch is allowed to download. Counting the finished partitions
+    /// too lets the download limit keep growing for a consumer that reads many small partitions.
     var finishedBytes = 0
     private let initialBudget: Int
     private var deliveredBytes = 0

@@ -112,9 +112,9 @@ final class OwnerTokenRenewer {
     }
 
     private func advanceClaim(to owner: BucketOwner) {
-        // This broker is trying to make its cluster the owner of the bucket's key prefix. A takeover writes the list of
-        // the cluster's brokers to the bucket, so this broker's metadata must be current. Continue only while this
-        // broker is in contact with the controller.
+        // This broker is trying to make its cluster the owner of the bucket's key prefix. If it succeeds, it writes the
+        // list of the cluster's brokers to the bucket. That list must be current, so continue only while this broker is
+        // in contact with the controller.
         guard context.node.lease.isRenewing(at: context.loop.clock) else { return finish(nil) }
         let ownership = service.ownership
         var next = owner

@@ -226,8 +226,8 @@ extension TieredPartition {
             do throws(ReadInterruption) {
                 try segment.download(positions, preferredBytes: preferredBytes)
             } catch {
-                // `wait` returns false if the download has failed. In that case, wake the waiting fetch immediately, so
-                // that it reads again and gets the error from the cache.
+                // `wait(after:)` arranges for the fetch to be woken later, but returns false if the download has
+                // failed. In that case, schedule an immediate wake-up. The fetch then reads again and gets the error.
                 if !wait(after: error) { _ = wait(after: .throttled(until: context.loop.now)) }
             }
             cursors[offset]?.unreadBytes += segment.requestedBytes

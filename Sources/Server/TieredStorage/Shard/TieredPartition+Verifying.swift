@@ -78,8 +78,8 @@ extension TieredPartition {
         let list = remoteLog().list
         if condition == .intact, unreadableSegment?.id == segment.id {
             unreadableSegment = nil
-            // An earlier read of this segment failed, but the verification has now found the segment intact. If the
-            // metadata still lists the segment as damaged, the segment has been repaired since that read, so clear
+            // The verification has found the segment intact, although an earlier read of the segment failed. If the
+            // segment was marked as damaged, that damage explains the failed read and is now gone, so clear
             // `readFailure`. Otherwise the cause of the failed read is unknown and may still exist, so keep
             // `readFailure`.
             if list.isDamaged(segment) { readFailure = nil }

@@ -127,8 +127,8 @@ final class SegmentDiscovery {
         context.isBucketReadOnly || service.ownership.denial?.reason == .otherCluster
     }
 
-    /// Lists the partition's segments in the bucket. Each listed segment that is missing from the remote log metadata
-    /// is then added to that metadata.
+    /// Lists the partition's segments in the bucket, and adds the missing segments to the remote log metadata. Some
+    /// segments are not added, for example incomplete uploads and segments that conflict with the local log.
     func listSegments() {
         let keys = service.storage.keys
         let resume = context.callback {

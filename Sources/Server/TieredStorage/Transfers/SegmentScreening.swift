@@ -23,9 +23,9 @@ final class SegmentScreening {
     private let logEnd: Offset
     /// The IDs of the segments whose records differ from this cluster's records, in the order in which they were found.
     private var foreign: [UUID] = []
-    /// The IDs of the segments that must not be added to the remote log metadata. These are the segments of other
-    /// clusters, and the segments that conflict with each other when it is unknown which of them belongs to this
-    /// cluster.
+    /// The IDs of the segments that must not be added to the remote log metadata. A segment is rejected if it belongs
+    /// to another cluster. If two segments conflict and it is unknown which of them belongs to this cluster, both
+    /// segments are rejected.
     private var rejected: Set<UUID> = []
     /// True if one of the remote segments that were passed to `screen` contains the last batch of the local log. Such a
     /// match shows that the remote segments and the local log have the same history.
@@ -78,10 +78,10 @@ final class SegmentScreening {
     func admits(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !rejected.contains(segment.id) else { return false }
         guard segment.endOffset >= logEnd, logEnd > .zero, !isLogEndConfirmed else { return true }
-        // `segment` extends beyond the end of the local log, so it could belong to another cluster. Normally, finding
-        // the local log's last batch in the bucket rules that out. Here, the batch was not found, for example because
-        // retention has deleted it. Accept `segment` anyway, unless there are signs that another cluster writes to the
-        // bucket.
+        // `segment` extends beyond the end of the local log, so the local log cannot show who wrote the segment's
+        // newest records. If the bucket had the local log's last batch, that would confirm that the bucket continues
+        // this log. That batch was not found, but the cause can be harmless, such as retention. So reject `segment`
+        // only if there are signs that another cluster writes to the bucket.
         let remote = remoteLog()
         let mayBeCopy = service.ownership.denial?.reason == .otherAddresses
         guard remote.list.hasForeignSegments || mayBeCopy && remote.part(at: logEnd - 1) == nil
@@ -191,9 +191,9 @@ final class SegmentScreening {
             of: segments.map(locate), with: indexed.map(locate), completion: resume)
     }
 
-    /// Adds the `rejected` segments of each conflict to `self.rejected`, which keeps them out of the remote log
-    /// metadata. A conflict arises when two clusters have written to the same bucket, and two remote segments have
-    /// different records at the same offset.
+    /// Handles conflicts between remote segments, by adding the segments that must stay out of the remote log metadata
+    /// to `rejected`. A conflict arises when two clusters have written to the same bucket, and two remote segments have
+    /// different records at the same offset and leader epoch.
     ///
     /// - Returns: Nil on success. The method fails on a conflict that meets both of these conditions:
     ///   - The broker cannot tell which of the two segments its own cluster wrote.

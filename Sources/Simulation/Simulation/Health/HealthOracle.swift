@@ -98,9 +98,9 @@ final class HealthOracle {
                     $0.isOf(.quorumMajority, .voterReplaced, .voterBehind)
                 }
         case .missingRecords(let partition):
-            // The partition has lost records. The health checks cannot detect the loss until the broker that had the
-            // records is running again. Therefore accept any problem that the health report lists for this partition,
-            // except for failing writes and failing reads.
+            // The partition has lost records, but the health checks cannot detect the loss until the broker that had
+            // the records is running again. So the report need not name the loss. Any reported problem of this
+            // partition counts as an explanation of the outage, except for failing writes and failing reads.
             return report.problems.contains {
                 $0.partitions.contains(partition) && !$0.isOf(.writesFailing, .readsFailing)
             }

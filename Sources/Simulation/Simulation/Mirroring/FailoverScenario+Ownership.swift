@@ -117,9 +117,9 @@ extension FailoverScenario {
         }
     }
 
-    /// Checks that a planned failover of all topics is rejected while the mirror cannot copy one of the selected
-    /// topics. That topic, `leftoverTopic`, is missing in the mirror's source cluster. After the check, this method
-    /// excludes the topic from the mirror.
+    /// Checks that the mirror rejects a planned failover because of `leftoverTopic`, and then excludes that topic from
+    /// the mirror. The mirror's patterns select `leftoverTopic`, but the mirror cannot copy the topic, because it does
+    /// not exist in the source cluster.
     func excludeLeftoverTopic() throws(MirrorViolation) {
         guard let topic = unprotectedTopic else { return }
         var preview = command(.switchOver, topics: [".*"])

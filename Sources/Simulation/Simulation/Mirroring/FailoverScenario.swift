@@ -185,9 +185,9 @@ package final class FailoverScenario {
     private func waitForCut() throws(MirrorViolation) {
         transfers.required.formUnion(application?.bank.acknowledged ?? [])
         let (checker, start) = (standby.cluster.checker, time.wallTime)
-        // Wait until a failover would keep every transaction that was acknowledged before `start`. A transaction's
-        // markers can be written shortly after its acknowledgement, so add a margin: the mirror must be complete up to
-        // a time more than 300 ms after `start`.
+        // Wait until a failover would keep every transaction that was acknowledged before `start`. The markers of such
+        // a transaction can be written shortly after `start`. So wait until a failover would also keep everything that
+        // the source cluster wrote in the 300 ms after `start`.
         let cutTime = start + .milliseconds(300)
         try wait(until: "a new cut has all topics and groups") {
             let (image, topics) = (checker.committedMetadata, mirroredTopics)
@@ -262,9 +262,9 @@ package final class FailoverScenario {
     /// Waits until a failover would truncate a mirrored partition in the middle of a record batch. Gives up after a few
     /// seconds. Without this wait, the simulation would rarely test such a truncation.
     private func waitForCutInsideBatch() {
-        // The failover offset can lie inside a batch only if that batch is non-transactional and no transactional batch
-        // follows it. So stop the application's transactions in partition 0 of the ledger topic. The application keeps
-        // writing non-transactional batches there.
+        // Stop the application's transactions in partition 0 of the ledger topic, so that the partition receives only
+        // non-transactional batches. A failover can split only a non-transactional batch that is not followed by a
+        // transactional batch.
         application?.bank.accounts.removeAll { $0 == TopicPartition(BankApplication.ledger, 0) }
         let deadline = time.now + .seconds(8)
         while time.now < deadline, !time.isHalted {

@@ -84,9 +84,9 @@ final class FaultInjector {
     /// the voter changes, so that it does not inject more faults than the quorum can tolerate.
     func coordinate(with voters: VoterChangeWorkload?) {
         guard let voters else { return }
-        // Tell the invariant checker the smallest possible number of voters. Up to two controllers can be missing from
-        // the voter set. The workload removes only one voter at a time. However, an earlier removal request can be
-        // delayed, and take effect while another voter is already removed.
+        // Tell the invariant checker the smallest possible number of voters, which is two less than the number of
+        // controllers. The workload intends to remove only one voter at a time. But a delayed request from an earlier
+        // removal can remove a second voter.
         cluster.checker.setVoterCount(cluster.plan.controllers.count - 2)
         mayReplaceVoterDisk = { voters.areAllControllersVoters }
         onLeaderIsolated = { voters.leaderCutOff($0) }

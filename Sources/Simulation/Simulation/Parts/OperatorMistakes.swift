@@ -124,8 +124,9 @@ final class OperatorMistakes: SwarmPart {
         case 1: restartController()
         default: restart(original)
         }
-        // Allow extra time for the recovery. If the steps above have paused `original` repeatedly, a partition leader
-        // can classify that broker as a slow replica, and keep it out of the ISR for at least 20 seconds.
+        // Allow extra time for the recovery, because this method may have paused the broker `original` twice. After
+        // such pauses, a partition leader can classify the broker as slow, and keep it out of the ISR for 20 seconds or
+        // more.
         awaitRecovery(within: .seconds(90))
         duplicate.kill()
     }

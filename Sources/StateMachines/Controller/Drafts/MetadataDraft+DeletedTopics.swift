@@ -5,9 +5,9 @@ internal import Model
 /// The methods that append the config records which store the state of deleted topics (`DeletedTopic`) and of cluster
 /// mirrors (`ClusterMirror`).
 extension MetadataDraft {
-    /// Sets the config `key` of `resource`, or removes the config if `value` is nil. `resource` is a deleted topic or a
-    /// cluster mirror, whose state the metadata stores as configs. Appends no metadata record if the config already has
-    /// that value.
+    /// Sets the config `key` of `resource`, or removes the config if `value` is nil. The metadata uses such configs for
+    /// the internal state of deleted topics, cluster mirrors and mirrored topics. Appends no metadata record if the
+    /// config already has that value.
     mutating func setState(_ key: String, to value: String?, in resource: ConfigResource) {
         guard image.config(key, of: resource) != value else { return }
         append(.config(ConfigRecord(resource.kind, resource.name, key, value)))
@@ -18,8 +18,8 @@ extension MetadataDraft {
         setState(key, toParts: parts, in: ConfigResource(deletedTopic: topic))
     }
 
-    /// Stores a serialized value in the cluster metadata. The metadata keeps the internal state of deleted topics and
-    /// of cluster mirrors in config records, and `resource` identifies the topic or the mirror.
+    /// Stores a serialized value in the cluster metadata, as configs of `resource`. `resource` identifies a deleted
+    /// topic, a cluster mirror or a mirrored topic.
     ///
     /// The caller has split the value into `parts`. Each part becomes one config: `<key>.0`, `<key>.1` and so on. If
     /// the previous value had more parts, this method removes the leftover configs.
@@ -56,11 +56,11 @@ extension MetadataDraft {
         guard var state = image.mirroredTopic(id)?.state, state.phase != .stopped,
             image.deletedTopic(id) != nil
         else { return removeState(resource) }
-        // Copy the mirror's `cutTime` into the topic's own state. `cutTime` is the time up to which the mirror's topics
-        // are complete copies of their source topics. It keeps advancing for the other topics, but the mirror no longer
-        // copies the deleted topic.
+        // The mirror's `cutTime` is the time up to which its topics are complete copies of their source topics. That
+        // time will keep advancing, but the deleted topic will receive no more records. So store the current `cutTime`
+        // in the topic's own state.
         //
-        // Also take the topic out of a planned failover that is in progress.
+        // If a planned failover is in progress, also remove the topic from that failover.
         if state.isInCut {
             state.cutTimeMs = image.cutTime(ofMirror: state.mirrorName)?.rawValue ?? -1
             state.isInCut = false

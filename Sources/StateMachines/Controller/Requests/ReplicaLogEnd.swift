@@ -64,10 +64,10 @@ public struct ReplicaLogEnd: Hashable, Sendable {
         guard isLonger(than: other) else { return false }
         let common = commonEnd(with: other)
         if highWatermark > common ?? other.endOffset { return true }
-        // Check whether this replica has all records of `other`. After old records were deleted, the two logs may have
-        // no offset in common, so that they cannot be compared. In that case, treat the check as passed if this replica
-        // has records from the partition's most recent leader. This is safe because this replica's log then matches
-        // that leader's log, and cannot conflict with committed records.
+        // Check whether this replica has all records of `other`. The logs cannot be compared if they have no offset in
+        // common, which can happen after old records were deleted. In that case, it is enough that this replica has
+        // records from the partition's most recent leader. A log with such records matches that leader's log, so it
+        // cannot conflict with committed records.
         let hasNoOverlap = max(startOffset, other.startOffset) >= other.endOffset
         let containsOther =
             other.endOffset == .zero || common == other.endOffset
@@ -78,12 +78,12 @@ public struct ReplicaLogEnd: Hashable, Sendable {
     /// Returns true if this replica may have missed a DeleteRecords request that `other` has applied. A replica can
     /// miss a request because DeleteRecords waits only for the replicas that are eligible to become the leader.
     ///
-    /// The method suspects a missed request if this log starts at a lower offset than the log of `other`. The suspicion
-    /// can be wrong, because retention also moves each replica's start offset independently.
+    /// The sign of a missed request is that this log starts at a lower offset than the log of `other`. The sign is not
+    /// reliable, because retention also moves each replica's start offset independently.
     ///
-    /// A suspected replica is not elected instead of `other`, so the records that only this replica has would be lost.
-    /// Records from the partition's most recent leader might be committed and must not be lost. The method therefore
-    /// returns false if this log has such records.
+    /// The result is always false if this log has records from the partition's most recent leader, because these
+    /// records might be committed. A result of true could make the controller elect `other`, which would lose these
+    /// records.
     private func mayHaveMissedDeletion(appliedBy other: ReplicaLogEnd) -> Bool {
         startOffset < other.startOffset && !hasRecordsOfLastLeader
     }

@@ -10,9 +10,11 @@ package struct RecoveryConfirmation: Sendable {
     /// The brokers that are waiting for the operator to confirm the recovery of the metadata quorum. These brokers
     /// delete no records until then.
     package private(set) var examined: Set<BrokerID> = []
-    /// Messages for the operator about committed records that consumers can no longer read. The brokers that wait for
-    /// the operator's confirmation have moved these records out of their partition logs. If such a broker has not
-    /// finished listing its moved records, an additional message says so.
+    /// Messages for the operator about committed records that consumers can no longer read.
+    ///
+    /// After a disaster recovery of the metadata quorum, the brokers wait for the operator to confirm that recovery.
+    /// The messages describe the records that these brokers have moved out of their partition logs. If a broker's list
+    /// of such records may still be incomplete, an additional message says so.
     package private(set) var unservedRecords: [String] = []
 
     package init(_ nodes: [NodeHealthData]) {

@@ -238,11 +238,10 @@ package struct SetAsideSummary: Hashable, Sendable {
         }
     }
 
-    /// True if this line of the broker's health data reports that the broker is not allowed to delete records. After a
-    /// recovery of the metadata quorum, brokers delete no records until an operator confirms the recovery
-    /// (docs/design/quorum.md).
+    /// True if this summary reports that the broker is not allowed to delete records. After a recovery of the metadata
+    /// quorum, brokers delete no records until an operator confirms the recovery (docs/design/quorum.md).
     ///
-    /// If this value is true, `entries` counts log directories: the directories in which the broker has not finished
-    /// listing the records that it has moved out of its logs.
+    /// In such a summary, `entries` is the number of log directories that the broker still has to scan. The scan looks
+    /// for records that were removed from a log but kept on disk.
     var reportsDeletionHold: Bool { impact == "unconfirmed" }
 }

@@ -15,17 +15,18 @@ package struct SustainedFailure: Hashable, Sendable {
 
 /// Decides which of a node's failures have lasted long enough to be reported (decision 0518).
 ///
-/// The tracker groups repeated failures into *streaks*. Two failures belong to the same streak if they have both of
-/// these in common:
+/// The tracker groups repeated failures into *streaks*. All failures of a streak have two things in common:
 ///
 /// - What has failed, such as one listener or one API.
 /// - Who is probably at fault: the node, the client, or unknown (`Failure.Origin`).
 ///
-/// A streak is reported only if a large enough share of the attempts, such as connections or requests, has failed
-/// during the streak. The required share depends on who is probably at fault.
+/// If the client is at fault or the origin is unknown, the tracker reports a streak only if a large enough share of the
+/// attempts, such as connections or requests, has failed. If the node is at fault, the share does not matter.
 package struct SustainedFailureTracker: Sendable {
-    /// The tracker reports a repeated failure only after the failure has persisted for this long and has occurred at
+    /// How long a repeated failure must persist before the tracker reports it. The failure must also have occurred at
     /// least `countMin` times. This duration is longer than a normal failover, so that a failover is not reported.
+    ///
+    /// Some failures that the node itself has caused are reported immediately instead (see `isSustained`).
     static let durationMin = Duration.seconds(10)
     static let countMin = 3
     /// A listener, an API or a partition counts as failing almost completely if at least this share of the attempts
@@ -55,8 +56,9 @@ package struct SustainedFailureTracker: Sendable {
         var count = 0
         var hosts: Set<String> = []
         var share: RecentShare
-        /// The number of failed requests that `recordRequests(_:of:at:)` still has to subtract. That method receives
-        /// the total number of requests, and subtracts the failed requests to get the number of successful requests.
+        /// The number of failed requests that were recorded since the last call of `recordRequests(_:of:at:)`. That
+        /// method receives a request count that includes the failed requests. It subtracts this number, so that the
+        /// failed requests do not also count as successes.
         var uncountedRequests = 0
     }
 

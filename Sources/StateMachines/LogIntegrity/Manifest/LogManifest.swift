@@ -47,15 +47,16 @@ public struct LogManifest: Hashable, Sendable {
     /// file lists the log's older batches in its body, and the newer batches in its head.
     public var bodyEnd: LogPoint? { body[head.body.claimed].last?.end }
 
-    /// Records in the manifest that the log is synced up to the end of `last`. This position can be lower than the
-    /// previously recorded position.
+    /// Records in the manifest that the log is synced up to the end of `last`. The new synced position can be lower
+    /// than the previous synced position.
     ///
-    /// The manifest describes the synced batches as *spans*, which are runs of adjacent batches. The manifest file has
-    /// two parts: a body for the older spans, and a fixed-size head for the newer spans. This method puts the new spans
-    /// in the head. If they do not all fit, the newest spans stay unlisted until older spans are moved to the body.
+    /// The manifest lists the synced batches as *spans*, which are runs of adjacent batches. The manifest file has a
+    /// body for the older spans, and a fixed-size head for the newer spans. This method puts the new spans in the head.
+    /// If the head is too small, the method leaves out the newest spans. They can be added after older spans have moved
+    /// from the head to the body.
     ///
-    /// - Parameter earlier: A function that receives the position at which the body's spans end. It returns the log's
-    ///   spans between that position and `last`.
+    /// - Parameter earlier: A function that receives the log position at which the body's last span ends. It returns
+    ///   the log's spans between that position and `last`.
     public mutating func claim(upTo last: LogSpan, earlier: (_ after: LogPoint?) -> [LogSpan]) {
         removeBodySpans { !$0.end.precedes(last.end) }
         head.lastSyncedSegment = max(head.lastSyncedSegment, last.end.segment)

@@ -80,12 +80,14 @@ public struct LocatedSpan: Hashable, Sendable {
         if case .sparse(let digest) = kind { digest } else { nil }
     }
 
-    /// Returns true if `batch` could be one of the adjacent batches that this span describes. The batch must lie within
-    /// the span's offsets and file positions. If the span has a leader epoch, the batch must also have that epoch and
-    /// start exactly at `point`. This method does not verify the span's hash (`digest`).
+    /// Returns true if `batch` could be one of the batches that this span describes. Does not verify the span's hash
+    /// (`digest`).
     ///
-    /// - Parameter point: The batch's file position, and the offset that is expected there. The point must lie within
-    ///   this span.
+    /// The batch must start at or after `point.offset`, and must end within the span's offsets and file positions. If
+    /// the span has a leader epoch, the batch must also have that epoch, and must start exactly at `point.offset`.
+    ///
+    /// - Parameter point: The batch's file position, and the lowest base offset that the batch can have. The point must
+    ///   lie within this span.
     public func permits(_ batch: RecordBatchHeader, at point: LogPoint) -> Bool {
         guard batch.baseOffset >= point.offset, batch.nextOffset <= end.offset,
             point.position + batch.sizeInBytes <= end.position
@@ -181,12 +183,11 @@ public struct SegmentSpans: Hashable, Sendable {
     /// Removes everything after `point` from this list of spans. Each span describes a sequence of adjacent batches. If
     /// `point` lies inside a span, that span is shortened.
     ///
-    /// Each span also stores a hash of its aborted transactions. The caller must call `setAborted` afterwards to update
-    /// these hashes.
+    /// The caller must call `setAborted` afterwards, to update the spans' information about aborted transactions.
     ///
-    /// - Parameter removedDigest: The sum of the hashes of the batches that are removed from the shortened span
-    ///   (`LogSpan.digest(of:)`). The value is needed only if that span has offset gaps, because such a span stores the
-    ///   sum of all its batches' hashes. If the value is needed but is nil, the span becomes `unverified`.
+    /// - Parameter removedDigest: The sum of the hashes (`LogSpan.digest(of:)`) of the batches that are removed from
+    ///   the shortened span. A span with offset gaps stores the sum of all its batches' hashes, and this method
+    ///   subtracts `removedDigest` from that sum. If `removedDigest` is nil, such a span becomes `unverified`.
     public mutating func truncate(to point: LogPoint, removedDigest: UInt64?) {
         guard let span = span(at: point.position) else { return }
         all.removeSubrange(index(at: point.position)...)

@@ -31,9 +31,8 @@ public struct ManifestHead: Hashable, Sendable {
     }
     /// The base offset of the newest segment that has been at least partly synced since the log's latest truncation.
     ///
-    /// This segment can be newer than the segment that contains `syncedPoint`. The reason is that `syncedPoint` is the
-    /// end of the last batch that `ManifestHead` lists, and this fixed-size header sometimes has no room to list the
-    /// newest synced batches.
+    /// `syncedPoint` can lie in an older segment. `syncedPoint` is the end of the last batch that this header
+    /// describes. The header has a fixed size, so it sometimes has no room to describe the newest synced batches.
     public var lastSyncedSegment = Offset.zero
     /// The earliest offset that consumers may read.
     public var startOffset = Offset.zero
@@ -51,8 +50,8 @@ public struct ManifestHead: Hashable, Sendable {
     /// True if the replica copied this log from the leader to replace its old log. If the broker finds the files of the
     /// old log on disk, it must keep them for an operator instead of deleting them.
     public var isRebuilt = false
-    /// The end offset of the latest batch that follows an offset gap, or zero if the log has had no gap. The log raises
-    /// this value before it writes such a batch.
+    /// The end offset of the latest appended batch that follows or contains an offset gap, or zero if no such batch has
+    /// been appended. The log raises this value before it writes such a batch. A truncation can lower the value.
     ///
     /// After a crash, the log can contain new batches that the manifest does not describe yet. Recovery accepts gaps
     /// among these batches up to this offset. Without this value, recovery would mistake a valid gap for damage.
@@ -94,10 +93,11 @@ public struct ManifestHead: Hashable, Sendable {
     /// The point in the log up to which the segment files are known to have been synced.
     public var syncedPoint: LogPoint { recentSpans[recentSpans.count - 1].end }
 
-    /// The first point in the log at which journal replay is allowed to write batches to the segment files.
+    /// The place in the log at which the replay of the write-ahead journal starts to write batches.
     ///
-    /// Replay must skip the journal entries for batches before this point. A compaction or a repair may have replaced
-    /// the segments that held those batches, so the file positions in those entries may be outdated.
+    /// The replay must skip the journal entries for earlier batches. Each entry states the file position of its batch.
+    /// For an earlier batch, that position may be outdated, because a compaction or a repair may have replaced the
+    /// segment.
     public var replayStart: LogPoint {
         syncedPoint.segment < lastSyncedSegment ? LogPoint(startOf: lastSyncedSegment) : syncedPoint
     }

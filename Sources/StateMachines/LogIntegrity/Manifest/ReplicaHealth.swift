@@ -135,8 +135,8 @@ public struct ReplicaHealth: Hashable, Sendable {
     ///   transaction's commit or abort marker, the outcome of that transaction is unknown. The consumer must stop
     ///   before the transaction, so the returned range starts at the transaction's first record.
     /// - Parameter stopsAtGaps: True if the read must also stop at an offset gap that might be a lost segment
-    ///   (`unconfirmedGaps`). If `isReadCommitted` is true too, the range that is returned for the gap starts at offset
-    ///   0.
+    ///   (`unconfirmedGaps`). A `read_committed` consumer cannot read the records before such a gap either, so its
+    ///   range starts at offset 0.
     public func firstUnreadableRange(from offset: Offset, isReadCommitted: Bool, stopsAtGaps: Bool)
         -> CorruptRange?
     {

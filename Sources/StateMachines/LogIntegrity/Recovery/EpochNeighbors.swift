@@ -44,9 +44,9 @@ public struct EpochNeighbors: Sendable {
         guard epoch >= .none else { return corrupt }
         guard let next, next != epoch else { return .plausible }
         if next > epoch {
-            // The next batch has a higher leader epoch. Normally, this means that a new epoch begins with the next
-            // batch. But if the preceding batch was not read, corruption may have lowered this batch's epoch unnoticed.
-            // Assume such corruption if the leader epoch checkpoint says that this batch has the next batch's epoch.
+            // The leader epoch rises after this batch, which normally just means that a new leader was elected. But
+            // corruption may instead have lowered this batch's epoch. Report corruption if the preceding batch's epoch
+            // is unknown, and the leader epoch checkpoint lists the higher epoch for this batch too.
             return previous == nil && checkpointed == next ? corrupt : .plausible
         }
         // The next batch has a lower leader epoch than this batch, but epochs never decrease. Corruption has therefore

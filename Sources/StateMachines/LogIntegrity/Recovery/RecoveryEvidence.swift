@@ -49,8 +49,8 @@ public struct RecoveryEvidence: Sendable {
     /// - Nil means that the journal shows no loss.
     /// - Zero means that records may be lost, but that their offsets are unknown.
     public var lostEnd: Offset?
-    /// The log directories whose journals the broker has replayed during its current startup. Nil if the log that is
-    /// being recovered is opened after startup.
+    /// The log directories whose write-ahead journals the broker has replayed during startup. The value is nil if the
+    /// broker opens this log after the startup has finished.
     public var replayedJournals: Set<DirectoryID>?
     /// True if this broker once wrote a manifest for the log, but the log no longer has a valid manifest. The value is
     /// false if Apache Kafka has used the log after the manifest was written.
@@ -78,9 +78,9 @@ public struct SegmentExamination: Hashable, Sendable {
     public let isTrusted: Bool
     /// The offset from which recovery must read and verify the segment's batches.
     public let scanStart: Offset
-    /// The limit for offset gaps among batches that the log's manifest file does not describe, such as batches written
-    /// just before a crash. Log recovery accepts such a gap as valid only if the batch after the gap ends at or below
-    /// this offset.
+    /// The offset up to which log recovery accepts offset gaps that the log's manifest file does not list. The manifest
+    /// file may not list the batches that were written just before a crash, for example. If such a batch follows a gap
+    /// and ends above this offset, recovery treats the batch as invalid.
     public let gapEnd: Offset
     /// The offset below which all batches of the log are known to have been synced to disk. Batches at higher offsets
     /// may exist only in the page cache. Recovery writes these batches again, with the same bytes at the same file

@@ -69,9 +69,11 @@ public struct RecoveryPlanner: Sendable {
         if let end = head?.syncedPoint, end == LogPoint(startOf: end.segment),
             !files.contains(where: { $0.base == end.segment })
         {
-            // Exception: do not add the empty segment if an interrupted compaction has merged it into an earlier
-            // segment. A merge is possible only if later segment files exist. Such files can exist although the
-            // manifest file lists the empty segment last, because the manifest file has limited space.
+            // An interrupted compaction may have merged the empty segment `end.segment` into an earlier segment. In
+            // that case, do not add the empty segment to `files`.
+            //
+            // A compaction can merge a segment only if newer segments exist. The manifest file has limited space, so it
+            // may omit these newer segments. Look for them in `files` instead.
             let index = files.count { $0.base < end.segment }
             let wasMerged = index < files.count && head?.swapRange?.contains(end.segment) == true
             if !wasMerged { files.insert((end.segment, nil), at: index) }

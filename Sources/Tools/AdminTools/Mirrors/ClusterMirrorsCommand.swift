@@ -64,8 +64,9 @@ package enum ClusterMirrorsCommand: Tool {
     private static let defaultTimeoutMs: Int64 = 120_000
     /// The minimum timeout of each request during a planned failover (`--switch`).
     ///
-    /// A planned failover blocks the source cluster's producers, so a user may choose a low `--timeout-ms`. When that
-    /// timeout expires, a request must cancel the failover. This minimum gives that request enough time to complete.
+    /// A planned failover blocks the source cluster's producers, so a user might choose a low `--timeout-ms`. When that
+    /// timeout expires, the tool sends a request to cancel the failover. This minimum gives the cancellation request
+    /// enough time to complete.
     private static let switchRequestTimeoutMin = Duration.seconds(60)
 
     package static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure)

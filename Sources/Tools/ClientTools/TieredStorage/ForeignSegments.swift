@@ -19,14 +19,12 @@ struct ForeignSegments {
     let client: ClientConfiguration
     let host: ToolContext
 
-    /// Marks remote segments of the cluster that previously owned the bucket as `foreign` in the remote log metadata,
-    /// so that this cluster ignores them. Call this method only after the previous owner has been fenced off from the
+    /// Makes this cluster ignore remote segments that the bucket's previous owner has uploaded, by marking them as
+    /// `foreign` in the remote log metadata. Call this method only after the previous owner can no longer write to the
     /// bucket.
     ///
-    /// A segment is marked if both of these conditions hold:
-    ///
-    /// - The remote log metadata does not list the segment yet.
-    /// - A partition leader in this cluster could mistake the segment for an upload of its own records.
+    /// A segment is marked if the remote log metadata does not list it, and it could overlap the partition leader's
+    /// local log. Without the mark, the leader could assume that the segment is a copy of the leader's own records.
     func record() async throws(ToolFailure) {
         let topics = try await requireSuccess(await admin.listTopics())
         guard topics.contains(where: { $0.name == RemoteLogMetadataTopic.name }) else { return }

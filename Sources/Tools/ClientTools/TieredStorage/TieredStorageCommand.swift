@@ -209,8 +209,9 @@ package enum TieredStorageCommand: Tool {
             return isComplete
         }
 
-        /// Recreates the selected topics from their segments in the bucket. If any of these topics has a problem, such
-        /// as damaged segments, this method recreates none of the topics and returns false.
+        /// Recreates the selected topics from their segments in the bucket. If any of these topics has a problem, this
+        /// method recreates none of the topics and returns false. Damaged or missing segments count as a problem unless
+        /// the user has passed `--accept-loss`.
         func attach() async throws(ToolFailure) -> Bool {
             var stored = try await readSelectedTopics(of: listBucket().segments)
             for index in stored.indices {

@@ -14,11 +14,12 @@ struct BatchWriter {
     private let records: [SinkRecord]
     private let writer: TableWriter
     private let reporter: (any ErrantRecordReporter)?
-    /// For each table and statement kind, the index in `records` of the last record that the table accepted in a trial
-    /// write. A trial write is always rolled back.
+    /// For each table and statement kind, the index in `records` of the last record that passed a trial write. A trial
+    /// write is always rolled back.
     ///
-    /// After a table rejects a record, the writer tries later records until the table accepts one, which proves that
-    /// the table works. After the next rejection, the writer resumes that search at this index instead of repeating it.
+    /// A table can reject a record because the table itself is broken. To rule this out, the writer tries the later
+    /// records until the table accepts a record. If the table rejects another record, the trial writes start no earlier
+    /// than this index, so that the failed trials are not repeated.
     private var controlIndexes: [TableWriter.Target: Int] = [:]
 
     init(_ records: [SinkRecord], writer: TableWriter, reporter: (any ErrantRecordReporter)?) {
@@ -65,9 +66,9 @@ struct BatchWriter {
                     index, ConnectError(.failed, message(for: cause, at: index), remedy: remedy)
                 )
             }
-            // Retry the rejected record once before skipping it. `hasControlRecord` has just shown that the table works
-            // now, by writing a later record and rolling that write back. However, the table may have been broken at
-            // the time of the rejection, and someone may have fixed it since.
+            // The table accepts a later record, as `hasControlRecord` has just tested with a write that it rolled back.
+            // That suggests that the rejected record is invalid. But someone may also have repaired the table since the
+            // rejection, so try the rejected record once more before skipping it.
             guard let repeated = try rejection(of: index..<index + 1) else { return nil }
             cause = repeated
             try checkMayBelongToRecord(cause, at: index)

@@ -64,9 +64,12 @@ struct PartitionGeneration {
         return true
     }
 
-    /// Stores in S3 the offset and the fingerprint (a hash) of the last record that the sink is about to write. After a
-    /// restart, `resume` uses these values to detect whether the partition has reused its offsets. Call this method
-    /// before the S3 objects with the new records become visible.
+    /// Stores in S3 the offset and the fingerprint (a hash) of the last record that the sink is about to write. Call
+    /// this method before the S3 objects with the new records become visible.
+    ///
+    /// After a restart, `resume` checks whether the Kafka partition still has the same record at that offset. If the
+    /// record is gone or different, for example because the topic was recreated, the sink must not overwrite its
+    /// existing S3 objects.
     mutating func store(offset: Int64, fingerprint: UInt64) throws(ConnectError) {
         guard offset > latest?.offset ?? -1 else { return }
         try client.putObject(key, SharedBytes(utf8: "\(number) \(offset) \(fingerprint)\n"))

@@ -50,14 +50,12 @@ final class PartitionWriter {
             (self.startTime, lastOffset) = (startTime, first.source.offset)
         }
 
-        /// Adds a record to the count that the sink compares with `flush.size`. `schema` is the schema with which the
-        /// sink writes the record.
+        /// Counts a record towards `flush.size`. `schema` is the schema with which the sink writes the record.
         ///
-        /// A schema change adjusts the count:
-        /// - A schema that is new to this batch restarts the count, so that its S3 objects can reach `flush.size`
-        ///   records. After records with the schemas A, A, B, the count is 1.
-        /// - A return to an earlier schema undoes the restart, so all records of the batch count again. After A, A, B,
-        ///   A, the count is 4.
+        /// The count covers the records that the sink will upload together. A schema change adjusts the count:
+        /// - A new schema restarts the count, so that the S3 objects for that schema can reach `flush.size` records.
+        ///   After records with the schemas A, A, B, the count is 1.
+        /// - A return to an earlier schema undoes the restart. After A, A, B, A, the count is 4.
         func count(_ record: SinkRecord, storedWith schema: Schema?) {
             let isLatest = schemas.last == .some(record.record.value.schema)
             if !isLatest, schemas.contains(schema) {

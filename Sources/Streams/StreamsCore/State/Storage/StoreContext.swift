@@ -8,9 +8,9 @@ package struct RecordContext: Sendable {
     package var partition: Int32
     package var offset: Int64
     package var timestamp: Int64
-    // Because of `@usableFromInline`, this file must import `Serialization`, which defines `RecordHeader`, with `public
-    // import`. That is intended. A `package import` would stop the Swift compiler from specializing this module's
-    // generic code (docs/design/streams.md).
+    // This `@usableFromInline` property has a type from the module `Serialization`, so the file needs a `public import`
+    // of that module. Do not change it to a `package import`: the Swift compiler could then no longer specialize this
+    // module's generic code (docs/design/streams.md).
     @usableFromInline package var headers: [RecordHeader]
 
     package init(

@@ -64,8 +64,8 @@ extension ResourceChange {
             1 + (topic.partitions?.value ?? Self.assumedPartitions) + topic.configs.count
         case .alterConfigs(_, let edits): edits.count
         case .createAcl, .deleteAcl: 1
-        // Count these changes as 0 metadata records, so that `batchRecordsMax` never splits them into several batches.
-        // They must run in one batch, because their reassignments share the brokers' replication throttle.
+        // These changes must not be split into several batches, because the reassignments share the brokers'
+        // replication throttle. With an estimate of 0 records, any number of these changes fits into one batch.
         case .removeThrottle, .changeReplicationFactor: 0
         case .addPartitions, .deleteTopic, .setPassword, .deleteCredentials, .alterQuotas: nil
         }
