@@ -16,8 +16,8 @@ public struct RenewalWatch: Sendable {
     /// The hash of the credential files' contents at the last check, or nil if the files could not be read.
     private var contentHash: Int?
     private var isLoadPending = false
-    /// How many times the credential files have been checked for changes since a reload rejected them as invalid. The
-    /// value is nil if the last reload did not reject the files.
+    /// Counts the checks for changed credential files since a reload rejected the files as invalid. The count wraps
+    /// around to zero at `checksPerRejection`. The value is nil if the last reload did not reject the files.
     private var checksSinceRejection: Int?
 
     /// - Parameter contentHash: The hash of the contents of the credential files that are currently loaded.

@@ -11,10 +11,11 @@ public import Model
 /// A topic starts in `logAlignment` if it already exists in the destination cluster. A topic that the mirror creates
 /// starts in `mirroring`.
 ///
-/// The diagram omits these transitions:
+/// The diagram omits some transitions, for example:
 ///
-/// - An error while the mirror compares or copies the logs moves the topic to `failed`. An operator can then resume or
-///   pause the topic.
+/// - An error while the mirror compares or copies the logs moves the topic to `failed`. An operator can then resume the
+///   topic.
+/// - A paused topic can change directly to `switching`.
 /// - Every phase before `stopping` can change directly to `stopping`.
 public enum MirrorPhase: Int8, CaseIterable, Sendable {
     /// The destination's leaders search for the offset at which their logs diverge from the source cluster's logs. No

@@ -95,9 +95,9 @@ struct PeerProbeSchedule {
         states[peer] = state
     }
 
-    /// The peers to which every probe has failed for at least the timeout, sorted by ID. One successful probe removes a
-    /// peer from this list. In contrast, `results` reports the peer as reachable again only after
-    /// `successesForRecovery` successful probes in a row.
+    /// The peers with which no probe has succeeded for at least the timeout, sorted by ID. One successful probe removes
+    /// a peer from this list. In contrast, a peer that `results` reports as unreachable needs `successesForRecovery`
+    /// successful probes in a row to count as reachable again.
     var failingPeers: [BrokerID] {
         states.filter { $1.failingTicks ?? 0 >= timeoutTicks }.map(\.key.id).sorted()
     }

@@ -170,8 +170,8 @@ package final class PartitionGauges {
         var producers: Int64 = 0
         /// The high watermark of each partition that this broker leads and that has uncommitted records.
         var uncommitted: [(partition: TopicPartition, offset: Offset)] = []
-        /// The first offset of the oldest open transaction in each partition that this broker leads. Partitions without
-        /// an open transaction are omitted.
+        /// The first offset of the oldest open transaction in each partition that this broker leads. A transaction
+        /// counts as open until its marker is replicated. Partitions without an open transaction are omitted.
         var openTransactions: [(partition: TopicPartition, offset: Offset)] = []
 
         mutating func add(_ partition: Partition) {

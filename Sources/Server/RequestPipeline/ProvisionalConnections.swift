@@ -10,13 +10,14 @@ internal import Wire
 ///
 /// A follower must be able to connect even during a flood of connections. However, the source address does not show
 /// whether the peer is a broker. A connection over the limit therefore stays open until its requests show whether the
-/// peer is a node. The connection passes through these states (docs/design/requests.md):
+/// peer is a node (docs/design/requests.md).
 ///
-///     silent ──ApiVersions with a broker's client id──► announced ──inter-broker request──► admitted
+/// The first request must be ApiVersions with a node's client ID. The connection is then *announced*, and is allowed to
+/// send SASL requests and further ApiVersions requests. Its first inter-broker request admits the connection.
 ///
 /// The connection is rejected in these cases:
 ///
-/// - It sends a request that the diagram does not show.
+/// - It sends any other request before it is admitted.
 /// - It times out.
 /// - It is evicted to make room for another connection.
 /// - The capacity that is reserved for other brokers (`PeerReserve`) is used up.

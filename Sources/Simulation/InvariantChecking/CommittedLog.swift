@@ -13,7 +13,7 @@ struct CommittedLog {
     var start = Offset.zero
     var end: Offset { max(fingerprints.last?.nextOffset ?? .zero, unseenEnd) }
     /// The offset up to which the log counts as committed, even if the invariant checker has not seen all the records.
-    /// The checker misses records in two cases:
+    /// For example, the checker misses records in these cases:
     ///
     /// - The records were committed and deleted in the same event loop iteration.
     /// - The topic is mirrored, and the source cluster compacted the records away before the leader copied them.

@@ -9,9 +9,9 @@ package struct StoredRecord {
     package let value: String
 }
 
-/// The check that an unclean election does not destroy all copies of a record. The election may remove records from the
-/// partition's logs. At least one broker must still have each removed record in its set-aside store, where a broker
-/// keeps the records that it has removed from its logs.
+/// The check that an unclean election does not destroy all copies of a record. At least one broker must still have the
+/// record, either in the partition's log or in its set-aside store. The set-aside store keeps records that the broker
+/// has removed from its logs.
 extension InvariantChecker {
     /// Returns the replicas that the controller has assigned to a partition.
     package func replicas(of topicPartition: TopicPartition) -> [BrokerID] {

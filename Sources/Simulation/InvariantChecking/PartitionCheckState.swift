@@ -66,8 +66,8 @@ final class PartitionCheckState {
     /// The offset below which the latest successful DeleteRecords request has deleted records, and the latest leader
     /// epoch at that time.
     var deletion: OffsetAndEpoch?
-    /// True if committed records may be lost, because records are acknowledged without an fsync, or because a fault has
-    /// hit the only copy of a committed record.
+    /// True if the partition is allowed to lose committed records. For example, records are acknowledged without an
+    /// fsync, or a fault has hit the only copy of a committed record.
     var isVolatile = false
     /// True if the topic is deleted. Followers may remove their logs before the leader applies the deletion.
     var isDeleted = false

@@ -50,8 +50,8 @@ final class PartitionInvariants {
         return (tenure.incarnation.node, epoch)
     }
 
-    /// Returns whether the partition is allowed to lose committed records, because it does not fsync before it
-    /// acknowledges, or because a fault has hit the only copy of a committed record.
+    /// Returns whether the partition is allowed to lose committed records. For example, a loss is allowed if the
+    /// partition acknowledges records without an fsync, or if a fault has hit the only copy of a committed record.
     func isVolatile(_ key: PartitionKey) -> Bool { partitionStates[key]?.isVolatile ?? false }
 
     /// Exempts a node that lost its disk from the durability checks until the controller removes it from the ISR and

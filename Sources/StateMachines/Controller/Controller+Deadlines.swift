@@ -10,8 +10,8 @@ extension Controller {
         case nothing
         /// A broker was fenced because its heartbeat deadline expired.
         case fenced(BrokerID)
-        /// The controller has fenced these brokers together in one metadata change. The brokers were all the members of
-        /// a partition's ISR, and all their sessions had expired.
+        /// The controller has fenced these brokers together in one metadata change. All their sessions had expired, and
+        /// they shared ISRs in which every member had missed its heartbeats.
         case fencedTogether([BrokerID])
         /// Leadership was moved back to preferred replicas.
         case balanced(elections: Int)

@@ -7,8 +7,9 @@ internal import Model
 /// member for a while, so it might have committed records that no other replica has. The partition would have to stay
 /// offline until that broker returns.
 ///
-/// To avoid this, the controller removes a single broker only if another ISR member is known to be alive. Otherwise it
-/// removes all members in one change, which makes every member an eligible leader replica.
+/// To avoid this, the controller normally waits briefly if all members of an ISR have missed their heartbeats. If all
+/// their sessions expire, the controller removes all members in one change, which makes every member an eligible leader
+/// replica.
 extension Controller {
     /// The longest time by which the controller delays fencing a broker, while it waits to learn whether the other
     /// members of the broker's ISRs have failed too.

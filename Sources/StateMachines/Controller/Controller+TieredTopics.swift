@@ -27,7 +27,7 @@ extension Controller {
     /// Returns the topic ID that the request specifies for a new topic whose records already exist in tiered storage.
     /// Throws if the ID is invalid, or if the cluster has already used it.
     func attachedID(of topic: NewTopic, _ draft: MetadataDraft) throws(ControllerError) -> TopicID {
-        // Reject a topic ID whose upper 64 bits are zero, because Kafka reserves such IDs.
+        // Reject a topic ID whose upper 64 bits are zero, because that range contains the IDs that Kafka reserves.
         guard let (id, epoch) = topic.attachment, id.uuid.high != 0, epoch > .zero,
             epoch <= Self.attachedEpochMax
         else {

@@ -7,8 +7,8 @@ public import Model
 /// therefore keep all data from the journal position `retainedPosition` on.
 ///
 /// Some disks limit the writes per second. After a burst of writes, such a disk stalls all writes, including the
-/// journal's writes. To avoid bursts, the queue flushes only a few logs at a time (a *batch* of flushes), pauses
-/// between the batches, and has at most one batch in flight.
+/// journal's writes. To avoid bursts, the queue flushes only a few logs at a time (a *batch* of flushes). It has at
+/// most one batch in flight, and normally pauses between the batches.
 public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// The reason why a log must be flushed. A log can be queued for several reasons, and one flush satisfies all of
     /// them.

@@ -10,8 +10,8 @@ public import Model
 /// recovered metadata thus learns at the same moment that it must not delete records.
 public struct DeletionHold: Hashable, Sendable {
     /// The name of the config that lists the IDs of the brokers that must not delete records. The entry `*` stands for
-    /// all nodes. The restriction begins when an operator recovers the metadata quorum, and lasts until the operator
-    /// runs `martlet metadata-quorum confirm-recovery`.
+    /// all nodes. The restriction begins when an operator recovers the metadata quorum. The command `martlet
+    /// metadata-quorum confirm-recovery` ends the restriction, except for the brokers that are down at that time.
     public static let configName = "quorum.recovery.unconfirmed.brokers"
     /// The name of the config that stores the metadata offset of the latest quorum recovery. The config stays set after
     /// an operator has confirmed the recovery.
@@ -47,8 +47,8 @@ public struct DeletionHold: Hashable, Sendable {
         return entries.isEmpty ? nil : entries.joined(separator: ",")
     }
 
-    /// Returns true if `node` must not delete any records, because its metadata may be outdated after a recovery of the
-    /// metadata quorum. The node then keeps its records even if the metadata requires their deletion.
+    /// Returns true if `node` must suspend automatic deletions of records, such as retention and compaction. The reason
+    /// is that the node's metadata may be outdated after a recovery of the metadata quorum.
     public func covers(_ node: BrokerID) -> Bool { coversAllNodes || brokers.contains(node) }
 
     /// Returns the brokers that still must not delete records after an operator confirms a recovery of the metadata

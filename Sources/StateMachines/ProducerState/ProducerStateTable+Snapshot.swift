@@ -113,8 +113,8 @@ extension ProducerStateEntry {
 }
 
 extension ProducerStateTable {
-    /// Copies the state of each producer whose last batch lies below `logStart` from `source` into this table. Returns
-    /// true if this table has changed.
+    /// Copies the state of the producers whose last batch lies below `logStart` from `source` into this table. Skips a
+    /// producer for which this table already has batches or a higher epoch. Returns true if this table has changed.
     ///
     /// Use this method for a log that has received only the batches from `logStart` on. Such a log has no batches of
     /// these producers, so their state cannot be rebuilt from the log.

@@ -19,8 +19,8 @@ extension Raft {
     var fetchTimeout: Duration { configuration.fetchTimeout + timeoutExtension }
     var requestTimeout: Duration { configuration.requestTimeout + timeoutExtension }
 
-    /// True if the Raft timeouts are currently extended because recent log syncs were slow. The value stays true until
-    /// faster syncs are reported through `logSyncTook`.
+    /// True if the Raft timeouts are currently extended because recent disk syncs were slow. The value stays true until
+    /// faster syncs are reported through `logSyncTook` or `persistTook`.
     public var hasSlowSyncs: Bool { backoff.hasSlowSyncs }
 
     /// Records how long a sync of the log took.

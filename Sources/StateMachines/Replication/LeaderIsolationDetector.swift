@@ -10,8 +10,8 @@ public import Model
 /// - Since the lease expired, a follower has sent no Fetch request for `timeout`. The detector reports each such
 ///   follower.
 ///
-/// A follower with a slow disk also fetches late, which can cause a false alarm. After each false alarm the timeout
-/// doubles, so that a slow cluster still makes progress. See `docs/design/replication.md`.
+/// A follower with a slow disk also fetches late, which can cause a false alarm. Such a false alarm doubles the
+/// timeout, up to a limit, so that a slow cluster still makes progress. See `docs/design/replication.md`.
 public struct LeaderIsolationDetector: Sendable {
     /// The followers that have stopped fetching. Both sets are empty while the broker has a lease.
     public struct Status: Equatable, Sendable {

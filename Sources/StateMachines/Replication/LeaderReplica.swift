@@ -405,10 +405,11 @@ public struct LeaderReplica: Sendable {
         !hasEnoughInSync || inMaximalISR(follower) || pendingRemovals.contains(follower)
     }
 
-    /// Returns true if a follower is fetching the whole log from its start, for example because its own log was empty.
+    /// Returns true if a follower is fetching the whole log from its start, and has made progress recently. A follower
+    /// does this, for example, if its own log was empty.
     ///
-    /// Until the follower has finished, compaction must keep all tombstones and transaction markers (decision 0350).
-    /// Otherwise the follower could fetch a record, but miss the later tombstone or marker that applies to the record.
+    /// While the result is true, compaction must keep all tombstones and transaction markers (decision 0350). Otherwise
+    /// the follower could fetch a record, but miss the later tombstone or marker that applies to the record.
     ///
     /// - Parameter deleteRetention: The topic's `delete.retention.ms`.
     public func isAwaitingCopy(deleteRetention: Duration, now: Instant) -> Bool {

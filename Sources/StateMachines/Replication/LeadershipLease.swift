@@ -38,11 +38,10 @@ public struct LeadershipLease: Hashable, Sendable {
 
         /// Derives the lease duration from the broker's and the controller's timeouts.
         ///
-        /// - Parameters:
-        ///   - longest: The maximum lease duration. The controller relies on every lease having expired after this
-        ///     time.
-        ///   - confirmationAgeMax: How long the active controller keeps responding to heartbeats after the voters last
-        ///     confirmed that it leads the quorum.
+        /// - Parameter longest: The upper limit for the lease duration. If this limit is shorter than two heartbeat
+        ///   intervals, the lease lasts two heartbeat intervals instead.
+        /// - Parameter confirmationAgeMax: How long the active controller keeps responding to heartbeats after the
+        ///   voters last confirmed that it leads the quorum.
         public init(
             longest: Duration, quorumFetchTimeout: Duration, confirmationAgeMax: Duration,
             heartbeatInterval: Duration, connectionGrace: Duration, activationGrace: Duration

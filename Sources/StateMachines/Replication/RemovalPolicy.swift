@@ -188,9 +188,11 @@ public struct RemovalPolicy: Sendable {
         switch reason {
         case .diverged(_, let mayBeCommitted), .outsideLeaderLog(_, let mayBeCommitted),
             .behindRemoteLog(_, let mayBeCommitted):
-            // Keep a copy of the removed records on disk (`.setAside`) if they may be committed. Always keep a copy
-            // while `isDeletionHeld` is true, which is the case after a recovery of the metadata quorum until an
-            // operator confirms that recovery. The ISR may be outdated during that time, so even records that seem
+            // Keep a copy of the removed records on disk (`.setAside`) if such copies are enabled and the records may
+            // be committed.
+            //
+            // Always keep a copy while `isDeletionHeld` is true, which means that an operator has not yet confirmed a
+            // recovery of the metadata quorum. The ISR may be outdated during that time, so even records that seem
             // uncommitted may be committed.
             return isDeletionHeld || isSetAsideEnabled && mayBeCommitted ? .setAside : .delete
         case .mirrorCut, .rebuilt:

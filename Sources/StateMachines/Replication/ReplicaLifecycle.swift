@@ -94,9 +94,10 @@ public struct ReplicaLifecycle: Equatable, Sendable {
 
     // MARK: Truncations
 
-    /// Records that a truncation has started. During the truncation, the broker saves a copy of the removed records for
-    /// an operator. Do not call this method during another truncation, or while a new log is being swapped in for this
-    /// log.
+    /// Records that a truncation has started. The truncation may first have to sync the log, or to save a copy of the
+    /// removed records for an operator.
+    ///
+    /// Do not call this method during another truncation, or while a new log is being swapped in for this log.
     public mutating func truncationStarted() {
         precondition(!isPaused, "a truncation must wait for a swap and for another truncation")
         state = .truncating(whileBuilding: source)

@@ -173,7 +173,7 @@ extension BackupSession {
     /// Handles a fetch that has failed because the leader cannot serve the requested offset.
     ///
     /// At first, this method throws an error. Once the fetches of the same offset have kept failing for `gapDelay`, the
-    /// method instead starts a search for the next readable offset.
+    /// method normally starts a search for the next readable offset instead.
     mutating func receiveFailure(of fetch: Fetch, cause: String, now: Timestamp) throws(BackupError)
     {
         let partition = fetch.partition

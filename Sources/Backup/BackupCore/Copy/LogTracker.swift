@@ -112,8 +112,9 @@ package struct LogTracker {
     /// Returns the next fetch to send to the leader. A fetch normally starts after the last copied batch.
     ///
     /// The first fetch in a new leader epoch instead requests the last copied batch again, to confirm that the leader
-    /// still has that batch. If the leader's log is too short to contain the batch, the backup sends a normal fetch.
-    /// The response to that normal fetch shows whether the leader has lost records.
+    /// still has that batch. The backup skips this confirmation if the batch is below the leader's log start offset. It
+    /// also skips the confirmation if the leader's log ends too early to contain the batch. In that case, the response
+    /// to the normal fetch shows whether the leader has lost records.
     package func nextFetch(leaderEnd: Offset, leaderEpoch: LeaderEpoch) -> BackupSession.Fetch {
         let repeated = progress.position <= leaderEnd ? comparisonOffset(in: leaderEpoch) : nil
         return BackupSession.Fetch(

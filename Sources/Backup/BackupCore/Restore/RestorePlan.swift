@@ -52,13 +52,12 @@ package struct RestorePlan: Sendable {
 
     /// Plans the restore of `point` to a new cluster.
     ///
-    /// - Parameters:
-    ///   - brokers: The brokers of the new cluster, at least one.
-    ///   - replicationFactor: The replication factor of all topics, or nil to keep each topic's own factor. In both
-    ///     cases, the factor is limited to the number of brokers.
-    ///   - attachedEpochs: The topics that keep using their remote segments in the source cluster's bucket
-    ///     (docs/design/backup.md). Each value is the leader epoch with which the topic starts in the new cluster (see
-    ///     `firstEpoch`).
+    /// - Parameter brokers: The brokers of the new cluster, at least one.
+    /// - Parameter replicationFactor: The replication factor of all topics, or nil to keep each topic's own factor. In
+    ///   both cases, the factor is limited to the number of brokers.
+    /// - Parameter attachedEpochs: The topics that keep using their remote segments in the source cluster's bucket
+    ///   (docs/design/backup.md). Each value is the leader epoch of the batches that the restore adds to the topic (see
+    ///   `firstEpoch`). The topic's first leaders use the next epoch.
     package init(
         _ point: RestorePoint, brokers: Set<BrokerID>, replicationFactor: Int? = nil,
         attachedEpochs: [Identifier: LeaderEpoch] = [:]

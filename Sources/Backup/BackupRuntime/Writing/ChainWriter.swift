@@ -172,7 +172,8 @@ final class ChainWriter {
     }
 
     /// Fetches every readable log up to its high watermark, and then tries to create a restore point (a consistent
-    /// state to which the backup can be restored).
+    /// state to which the backup can be restored). If the fetches were slow, the writer normally makes another pass
+    /// over the logs first (see `shortPassDuration`).
     ///
     /// In two cases, the method creates no restore point and schedules a retry after the fetches:
     ///

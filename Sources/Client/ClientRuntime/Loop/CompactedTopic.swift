@@ -58,8 +58,8 @@ public final class CompactedTopic {
     private var readCount = 0
     private var partitionCount = 0
     private var isCheckScheduled = false
-    /// The error message if the topic was recreated or truncated, and nil otherwise. After either event, any state that
-    /// the caller has built from the topic's records is permanently invalid.
+    /// The error message once this object has failed permanently, and nil until then. The object fails permanently if
+    /// the topic is recreated, or if the topic is truncated and `discardState` is not set.
     private var invalidation: String?
     private var isClosed = false
 

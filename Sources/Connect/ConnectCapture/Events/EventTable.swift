@@ -55,8 +55,9 @@ package final class EventTable {
         }
     }
 
-    /// Reports that the connector could not put a column's database value into a change event. From then on, a
-    /// comparison of the table with its topic can no longer report that the two match.
+    /// Reports that the connector could not put a column's database value into a change event. In a running task, the
+    /// report normally requests a comparison of the table with its topic. During such a comparison, the report marks
+    /// the table as having values that were not compared.
     package func reportLostValue(_ cause: () -> String) {
         warnings.onLostValue?(name.description, cause)
     }

@@ -35,7 +35,8 @@ final class TableScan {
     private var current = RawRow()
     private var spare = RawRow()
 
-    /// Starts the query that reads the table. If `request.cursor` holds the key of a row, the query begins at that row.
+    /// Starts the query that reads the table. If `request.cursor` holds the key of a row in this table, the query
+    /// normally begins at that row.
     ///
     /// - Parameter suffix: The end of the query, such as a LIMIT clause.
     /// - Parameter isVerification: True if the scan serves to compare the table with the Kafka topic that holds its

@@ -14,9 +14,9 @@ struct LastSentTransaction: Equatable {
 /// transactions can then get LSNs below the task's stored source offset. A task that resumed at that offset would miss
 /// these transactions.
 ///
-/// To detect a restore, the task starts streaming at the last transaction that it has already received. The check fails
-/// if the server does not resend that transaction. It also fails if the server sends any other transaction below the
-/// stored offset.
+/// To detect a restore, the task normally starts streaming at the last transaction that it has already received. In
+/// that case, the server must resend that transaction. The check always fails if the server sends any other transaction
+/// below the stored offset.
 struct WALReplayCheck {
     enum Verdict {
         /// The stream has not reached the stored offset yet, so it repeats transactions that the task has processed.

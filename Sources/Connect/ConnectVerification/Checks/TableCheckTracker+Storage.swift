@@ -92,9 +92,11 @@ extension TableCheckTracker {
         ]).text()
     }
 
-    /// Returns `offset` with an added request to compare all tables with their topics again. The worker calls this
-    /// method when a user alters a connector's source offset, because the altered offset may skip some database
-    /// changes.
+    /// Returns `offset` with an added request to compare the verified tables with their topics again. An offset without
+    /// verification state is returned unchanged.
+    ///
+    /// The worker calls this method when a user alters a connector's source offset, because the altered offset may skip
+    /// some database changes.
     package static func requestingChecks(in offset: SourceOffset) throws(ConnectError)
         -> SourceOffset
     {

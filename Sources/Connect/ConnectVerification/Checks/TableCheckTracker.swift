@@ -63,7 +63,7 @@ package struct TableCheckTracker: Sendable {
         let event: String
         /// True if consumers may have missed change events. Only the user can clear such an incident, because comparing
         /// the table with its topic cannot show which events were missed. Any other incident is cleared automatically
-        /// when such a comparison gives a definite result.
+        /// when a later comparison finds that the table equals its topic.
         var hasLostEvents = false
     }
 

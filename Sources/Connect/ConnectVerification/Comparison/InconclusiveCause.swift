@@ -2,17 +2,18 @@
 ///
 /// Consider a consumer that builds a copy of the table by applying each record of the topic in order. A comparison is
 /// *conclusive* if it would find every row in which that copy differs from the table. This enum lists all reasons why a
-/// comparison can fall short of that. Each reason has two consequences:
+/// comparison can fall short of that. A reason can have two consequences:
 ///
-/// - The table is not reported as equal to its topic. Any existing warning about the table remains.
+/// - If the reason can hide differences, the table is not reported as equal to its topic. Any existing warning about
+///   the table remains.
 /// - If the reason could explain why a row does not match the topic, the row is not reported as different. A repair of
 ///   the topic writes no correction for that row.
 package enum InconclusiveCause: Equatable, Sendable {
     /// The verification cannot interpret the records that the connector's transforms and converters produce for sample
     /// change events. The associated text is the reason.
     case unreadableLayout(String)
-    /// The connector is configured to discard inserts, updates or deletes. The associated value is the name of the
-    /// responsible setting.
+    /// The connector is configured to discard inserts, updates or deletes. The associated value names the cause, which
+    /// is a connector setting or the PostgreSQL publication.
     case omittedChanges(by: String)
     /// The connector has not read all rows that existed when it first started. The associated value names the setting
     /// that has caused the connector to omit these rows.

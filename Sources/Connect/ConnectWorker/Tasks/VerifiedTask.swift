@@ -29,8 +29,8 @@ final class VerifiedTask: Sendable {
     struct RepairSummary {
         /// The number of row corrections that the task has written to each topic.
         var counts: [Identifier: Int64] = [:]
-        /// True if the task has dropped the repair records of a row, because the task had captured a newer change of
-        /// that row.
+        /// True if the task has dropped the repair records of a row, because the task may have captured a newer change
+        /// of that row. A captured truncate event counts as such a change.
         var hasOmissions = false
     }
 

@@ -157,8 +157,8 @@ final class SourceScan {
                     do throws(ConnectError) {
                         return try decodeKey(of: ProducerRecord(copying: record))
                     } catch {
-                        // Ignore a record that cannot be decoded. The comparison of the table with its topic reads the
-                        // record again later, and reports the error then.
+                        // Return nil for a record that cannot be decoded, which disables the index. The comparison of
+                        // the table with its topic reads the record again later, and reports the error then.
                         guard error.kind == .data else { throw error }
                         return nil
                     }

@@ -167,9 +167,10 @@ final class SourceVerification {
                     "differingRows": result.differingCount, "repairedRows": result.repairedCount,
                     "skipCause": result.skipCause ?? "",
                 ])
-            // The result can be incomplete, for example if concurrent writes have prevented the comparison or the
-            // repair of some rows. For an incomplete result, first record the differences found so far, so that the
-            // table's status shows them. Then record the comparison as failed, which schedules a retry after a backoff.
+            // A final result that shows differences can be incomplete, for example if concurrent writes have prevented
+            // the comparison or the repair of some rows. In that case, first record the differences found so far, so
+            // that the table's status shows them. Then record the comparison as failed, which schedules a retry after a
+            // backoff.
             let needsRetry =
                 token != .intermediate && result.differingCount > 0
                 && (result.hasUndecidedKeys || isRepairUnfinished || dependsOnFailedRouting(result))

@@ -1,7 +1,7 @@
 /// The node's assessment of whether the records of a set-aside entry were committed.
 public enum SetAsideImpact: String, Hashable, Sendable, CaseIterable {
-    /// Records were lost: segment files or the journal were missing at startup, and the replica then became the leader
-    /// without these records.
+    /// Records were lost, or may have been lost. Segment files or the journal were missing at startup, and the replica
+    /// then became the leader without restoring their records.
     ///
     /// In the other cases of this enum, the `SetAsideEntry` preserves data that was removed from a log. In this case
     /// there is no data to preserve, so the entry only reports the loss.

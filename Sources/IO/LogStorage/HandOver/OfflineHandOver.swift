@@ -26,8 +26,8 @@ public struct OfflineHandOver {
         /// directory. The operator has agreed to these losses (see `acceptsLoss`).
         case ready(restoredLogCount: Int, accepted: [HandOverObstacle])
         /// The directory is not ready for Apache Kafka. The subdirectory that prevents Kafka from starting
-        /// (`KafkaGuard`) therefore stays in place. The journal and the checkpoint files are also kept, so that a
-        /// Martlet broker can repair the logs.
+        /// (`KafkaGuard`) therefore stays in place. Normally, the journal and the checkpoint files also stay unchanged,
+        /// so that a Martlet broker can repair the logs.
         case guarded([HandOverObstacle])
         case failed(LogError)
     }

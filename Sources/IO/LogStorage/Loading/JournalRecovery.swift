@@ -17,7 +17,7 @@ public struct JournalRecovery: Sendable {
     /// The logs to which the journal replay could not write all batches. The key is the path of the log, and the value
     /// is the end offset of the unwritten batches.
     private var strandedEnds: [String: Offset] = [:]
-    /// The logs to which the journal replay has written batches although they have no manifest file.
+    /// The logs that have no manifest file, but to which the journal replay has still written batches.
     private var continuedLogs: [(partition: TopicPartition, log: LastSegmentReplay)] = []
 
     /// Replays the journal of the log directory `directory`.

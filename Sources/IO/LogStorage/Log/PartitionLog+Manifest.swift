@@ -261,8 +261,8 @@ extension PartitionLog {
     /// Stores the log's manifest file, if necessary, before the log rolls to a new segment at `base`. The manifest lets
     /// recovery tell whether an offset gap before the new segment is valid or means that batches were lost.
     ///
-    /// The method blocks on disk I/O only in three cases: the roll leaves an offset gap, the log has never been
-    /// flushed, or the roll follows a truncation.
+    /// Most rolls need no disk I/O here. The method blocks on disk I/O if, for example, the roll leaves an offset gap
+    /// or the log has never been flushed.
     func storeManifestBeforeRoll(to base: Offset) throws(LogError) {
         let head = local.manifest.head
         guard

@@ -59,8 +59,8 @@ extension PartitionLog {
     /// Removes all records at and above `offset`. Returns true if any records were removed. Blocks briefly on disk I/O.
     ///
     /// The log can end below `offset` afterwards. If `offset` is inside a batch, the whole batch is removed. If
-    /// `offset` is in a range of missing records or directly after an offset gap, the log ends with the last batch
-    /// before that range or gap.
+    /// `offset` is in a range of missing records or directly after an offset gap, the log normally ends with the last
+    /// batch before that range or gap.
     ///
     /// - Parameter destination: A directory from which an operator can recover the removed records. This method moves
     ///   whole segments there instead of deleting them. Before the call, a `SetAsideCopyTask` for `tail(from: offset)`

@@ -167,7 +167,7 @@ public final class PartitionLog {
     /// The lowest recovery point that the checkpoint file may currently store for this log. The exact value is unknown
     /// while the file is being written, because the file may then contain the old or the new recovery point.
     ///
-    /// After a crash, log recovery does not verify the segments below this offset.
+    /// After a crash, log recovery normally does not verify the segments below this offset.
     public var minCheckpointedRecoveryPoint: Offset { checkpointedRecoveryPoints.lowerBound }
 
     /// True if a truncation or log recovery has lowered the recovery point, and the checkpoint file may still contain

@@ -158,7 +158,7 @@ final class Segment {
 
     /// Appends record batches to the segment and updates the indexes. `bytes` contains the encoded batches, and
     /// `batches` contains their headers in the same order. The caller must have checked the offsets and the size limit.
-    /// If the write fails, partial data is truncated and the segment is unchanged.
+    /// If the write fails, the segment gets none of the batches, and the method tries to truncate any partial data.
     ///
     /// - Parameter budget: The memory budget for buffering the batches, or nil if the batches must be written to the
     ///   file at once.

@@ -113,9 +113,9 @@ package struct PartitionCopy {
     /// The pending `TombstoneCheck`, or nil if no check is needed. The caller fetches and compares the records for the
     /// check, and then calls `concludeCheck()`.
     ///
-    /// Compaction in the source cluster can remove a tombstone before the mirror has copied it. So when the mirror
-    /// finds offset gaps that compaction has left, it checks that no tombstone was missed. Until the check passes, the
-    /// mirror does not advance the offset at which a failover would end this log.
+    /// While the mirror lags behind, compaction in the source cluster can remove a tombstone that the mirror has not
+    /// copied yet. So if a lagging mirror finds offset gaps, it checks that no tombstone was missed. Until the check
+    /// passes, the mirror does not advance the offset at which a failover would end this log.
     package var check: TombstoneCheck?
     /// The offset of the last fetch, if that fetch failed with OFFSET_OUT_OF_RANGE. The caller must then look up the
     /// source cluster's log start offset.

@@ -188,8 +188,9 @@ package struct CutSelection {
     private mutating func advance(_ group: CutGroup) -> Obstacle? {
         let copying = group.topics.filter(\.state.phase.isCopying)
         guard !copying.isEmpty else { return nil }
-        // Copying a topic for the first time can take hours. During that time, the other topics must still get newer
-        // offsets at which a failover can truncate their logs.
+        // Check whether any topic that is being copied has finished its first copy. If so, the code below does not wait
+        // for the topics that are still in their first copy. A first copy can take hours, and the other topics must
+        // still get newer failover offsets during that time.
         let hasCut = copying.contains { !$0.state.isInFirstCopy }
         let missing = group.topics.first { topic in
             let state = topic.state

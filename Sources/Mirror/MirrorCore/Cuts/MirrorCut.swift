@@ -10,7 +10,7 @@ package struct MirrorCut {
     /// partition has no entry if the mirror has computed no new offset for it.
     package var partitions: [TopicPartition: MirroredTopicState.PartitionCut] = [:]
     /// For each topic, the time up to which the topic is safe: a failover would keep every record that the source
-    /// cluster received before this time.
+    /// cluster committed before this time.
     ///
     /// A topic has an entry only after the current mirror coordinator has computed, for each of the topic's partitions,
     /// the offset at which a failover would end the log.

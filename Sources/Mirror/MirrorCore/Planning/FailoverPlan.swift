@@ -17,8 +17,8 @@ package struct FailoverPlan {
     /// lists for one producer.
     private static let linesMax = 20
 
-    /// The topics that were selected for the failover. Each topic's `state` contains the end offsets that its
-    /// partitions will have after the failover.
+    /// The topics that were selected for the failover. Each topic's `state` contains the offsets at which the failover
+    /// will truncate the topic's partitions.
     package private(set) var topics: [MirroredTopic] = []
     /// A partition whose leader has not reported how far it has copied the source, or nil if all leaders have reported.
     /// Without a report, the failover truncates the partition to the offset that the mirror last stored in the
@@ -38,14 +38,14 @@ package struct FailoverPlan {
     /// application does not process that input again, so the results stay missing.
     private var olderCopies: [String] = []
     private let choice: FailoverChoice
-    /// The copied data that a failover would remove from each topic with transactions. A failover truncates the logs to
-    /// offsets at which no transaction is split.
+    /// The copied data that a failover with `--exact` would remove from each topic with transactions. Such a failover
+    /// truncates the logs to offsets at which no transaction is split.
     ///
-    /// `count` is the number of offsets that the truncation would remove. `period` is the time span in which the
-    /// records at these offsets were written, or nil if the time span is unknown.
+    /// `count` is the number of offsets that the truncation would remove. `period` estimates the time span in which the
+    /// records at these offsets were written, and is nil if the time span is unknown.
     private var offsetsBeyondCut: [(topic: Identifier, count: Int64, period: Duration?)] = []
-    /// For each transactional producer ID, text that describes which of the producer's records the failover excludes.
-    /// There is one line for each affected partition, for example "orders-0 from offset 120".
+    /// For each transactional producer ID, the places where a failover with `--keep-copied` may leave the producer's
+    /// transactions incomplete. There is one text for each affected partition, for example "orders-0 from offset 120".
     private var transactionsBeyondCut: [Int64: [String]] = [:]
 
     /// Plans the failover of the `selected` topics.
@@ -73,8 +73,8 @@ package struct FailoverPlan {
             let state = topic.state
             // Choose the offsets at which the failover truncates the topic's logs. Skip the topic in two cases:
             // - The topic has already failed over.
-            // - The topic is at the start of a failback (mirroring back to the original cluster). Its logs still have
-            //   to be truncated to match the other cluster's logs.
+            // - The mirror is still preparing the topic's existing logs for copying. This happens, for example, at the
+            //   start of a failback (mirroring back to the original cluster).
             if !state.phase.isDetached, state.phase != .logTruncation,
                 !state.partitions.contains(where: \.keepsOwnRecords)
             {

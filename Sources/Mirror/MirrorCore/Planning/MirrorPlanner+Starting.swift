@@ -189,8 +189,8 @@ extension MirrorPlanner {
         return change([try adopt(existing, as: candidate, state)])
     }
 
-    /// Returns the source topics that match the mirror's patterns but are not mirrored yet. The result omits the topics
-    /// that belong to another mirror of this cluster, even if these topics have already failed over.
+    /// Returns the source topics that match the mirror's patterns but are not mirrored yet. The result omits a topic if
+    /// another mirror of this cluster already has the same source topic, even if that topic has failed over.
     package func missingTopics(among source: [Identifier: SourceTopic]) -> [Identifier] {
         Set(source.keys).subtracting(mirror.topics.map(\.name)).filter { name in
             guard settings.selects(topic: name) else { return false }

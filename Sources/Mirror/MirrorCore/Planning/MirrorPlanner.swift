@@ -5,9 +5,9 @@ package import InternalRecords
 package import Metadata
 package import Model
 
-/// A planner that decides how a mirror's metadata must change. Each method computes a `ClusterMirrorChange`. The inputs
-/// are one metadata image, and the responses from the source cluster or from the destination's partition leaders. The
-/// controller rejects the change if the mirror has been modified since that image.
+/// A planner that decides how a mirror's metadata must change, and describes each change as a `ClusterMirrorChange`.
+/// The inputs are one metadata image, and the responses from the source cluster or from the destination's partition
+/// leaders. The controller rejects a change if the mirror has been modified since that image.
 package struct MirrorPlanner {
     typealias TopicChange = ClusterMirrorChange.TopicChange
 

@@ -89,9 +89,9 @@ extension MirrorCoordinator {
         inspect(compared.filter { topics[$0] != nil }, new: new, in: topology) {
             [self] result, unreadable, progress in
             guard let found = result.value else { return then(result.map { _ in false }) }
-            // Fail if the configs of a new topic cannot be read. If the mirror continued without the topic, it would
-            // ignore the topic when it computes the offsets to which a failover truncates the logs. A failover could
-            // then split a transaction that has written to the new topic.
+            // Fail if the configs of a new topic cannot be read for any reason other than a missing permission. If the
+            // mirror continued without the topic, it would ignore the topic when it computes the offsets to which a
+            // failover truncates the logs. A failover could then split a transaction that has written to the new topic.
             if let name = new.first(where: {
                 found.configs[$0] == nil && found.errors[$0] != .topicAuthorizationFailed
             }) {

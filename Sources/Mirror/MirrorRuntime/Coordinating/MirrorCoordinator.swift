@@ -67,8 +67,8 @@ final class MirrorCoordinator {
     /// the log start offsets in the same step. If that step fails, the coordinator schedules separate updates of the
     /// log start offsets until the step succeeds again.
     var logStartTime: Instant?
-    /// The time up to which the mirror is known to be complete. A failover would keep all records that the source
-    /// cluster committed up to this time.
+    /// The time up to which the mirror's most up-to-date topics are known to be complete. In these topics, a failover
+    /// would keep all records that the source cluster committed up to this time.
     ///
     /// While the source is idle, the coordinator advances this value in memory, but does not write every change to the
     /// cluster metadata. The metadata can therefore hold an earlier time.

@@ -20,7 +20,7 @@ package final class BrokerSessionTable: Sendable {
     package struct Grant: Equatable, Sendable {
         package let term: Term
         package let reply: BrokerHeartbeatReply
-        /// The last committed offset of the metadata log at the time when the controller sent `reply`.
+        /// The last committed offset of the metadata log at the time when the controller stored `reply` in this table.
         package let committedOffset: Offset
         /// The offline log directories that the broker listed in the heartbeat request that `reply` answers.
         let offlineDirectories: [DirectoryID]

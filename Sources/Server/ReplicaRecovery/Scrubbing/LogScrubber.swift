@@ -261,8 +261,8 @@ final class LogScrubber {
             scrubNext(in: run.directory)
         case .success(.corrupt(let corruption)): handleCorruption(corruption, run)
         case .failure(let error):
-            // Take the log directory offline after a read error, so that the broker also stops writing to the failing
-            // disk.
+            // A read error normally takes the log directory offline, so that the broker also stops writing to the
+            // failing disk.
             run.partition.storageFailed(error)
             scrubNext(in: run.directory)
         }

@@ -14,8 +14,8 @@ internal import Telemetry
 final class SegmentRepair {
     enum Outcome {
         case repaired
-        /// The repair has failed. `mismatch` is set only if the last replica that the repair tried has returned batches
-        /// that cannot replace the corrupt range. `mismatch` then states why these batches do not fit.
+        /// The repair has failed. If the most recently fetched batches cannot replace the corrupt range, `mismatch`
+        /// states why these batches do not fit.
         case failed(String, mismatch: Mismatch?)
         /// The log was closed or truncated.
         case closed

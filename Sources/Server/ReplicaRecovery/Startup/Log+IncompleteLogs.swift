@@ -3,9 +3,10 @@ internal import Model
 internal import Telemetry
 
 extension Log {
-    /// Writes a server log message after log recovery has found that a partition may have lost synced records. The
-    /// message has the level `error` if records are known to be missing or corrupt, and `info` if the loss is only
-    /// suspected.
+    /// Writes a server log message after log recovery has found that a partition may have lost synced records.
+    ///
+    /// The message normally has the level `error`. The level is `info` if the only sign of a loss is that the log's
+    /// manifest file was lost, or that the log's journal was not replayed.
     func incompleteLogFound(_ opened: PartitionLog, _ loss: ReplicaHealth.Loss) {
         let report = opened.recoveryReport
         let doubt = [RecoveryBranch.manifestLost, .journalNotReplayed].first(

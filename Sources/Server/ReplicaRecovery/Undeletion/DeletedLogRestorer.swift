@@ -19,12 +19,13 @@ package final class DeletedLogRestorer: DeletedLogListener {
     final class Restore {
         /// A restore moves through these steps in order, and may skip to `finished` from any of them.
         enum Step {
-            /// The restore has not begun yet. It waits until both of these conditions hold:
+            /// The restore has not begun yet. It waits until all these conditions hold:
             ///
             /// - All shards have applied the metadata up to `metadataOffset`, so that no shard still uses an earlier
             ///   topic with the same name.
             /// - The deleted topic's log has been moved to the area on disk that keeps removed logs (the set-aside
             ///   store).
+            /// - The checkpoint files have no outdated entries for a log with the same name.
             case waiting
             /// The directory's background thread recovers the log, or syncs its move out of the store.
             case working

@@ -148,7 +148,8 @@ package final class LogMaintenance: LogMaintainer {
         }
     }
 
-    /// The longest time that a retention pass may occupy the event loop at once.
+    /// After a retention pass has run for this long, it yields the event loop before it continues with the next
+    /// partition.
     private static let maintenanceTimeSlice = Duration.milliseconds(2)
     /// The first and the longest retry delay of a retention pass that waits for file descriptors.
     private static let descriptorBackoff = (

@@ -218,10 +218,12 @@ extension Partition {
         }
     }
 
-    /// Returns true if this broker has recently rejected the producer's previous batch with a retriable error.
+    /// Returns true if this broker has recently rejected the producer's previous batch with a retriable error. Only a
+    /// rejection during the broker's current leadership counts.
     ///
-    /// In that case, the log must also reject the batch that `header` describes. Otherwise this batch would be appended
-    /// before the producer retries the previous batch, and the two batches would be out of order (decision 0490).
+    /// After such a rejection, the log must also reject the batch that `header` describes. Otherwise this batch would
+    /// be appended before the producer retries the previous batch, and the two batches would be out of order (decision
+    /// 0490).
     private func followsMissingBatch(_ header: RecordBatchHeader) -> Bool {
         guard let epochStart = leader?.epochStart else { return false }
         let rejectionKey = replicaManager.rejectionKey(key, header)

@@ -300,8 +300,8 @@ extension Partition {
     /// Returns a verifier that checks the CRCs, base offsets and leader epochs of batches before they are sent. If a
     /// check fails, the log scrubber examines the segment immediately.
     ///
-    /// The verifier sees only the data that this process has to read from disk. Data that is already in the page cache
-    /// is not checked, because the kernel sends it directly to the socket.
+    /// The verifier does not see every batch. If this process has written or verified a batch, and the batch is still
+    /// in the page cache, the kernel normally sends it directly to the socket.
     private func verifier(for slice: LogSlice) -> FileRegionVerifier {
         let (owner, key) = (LoopBound(replicaManager, on: context.loop), key)
         let check = log.readCheck(for: slice)

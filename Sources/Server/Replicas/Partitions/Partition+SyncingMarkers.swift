@@ -23,8 +23,8 @@ extension Partition {
                     .flushBeforeAck
     }
 
-    /// Schedules a sync of the log to make a transaction marker durable. With `flush.before.ack=false`, markers need a
-    /// sync, but ordinary records do not.
+    /// Schedules a sync of the log to make a transaction marker durable. A marker can need a sync even if the topic has
+    /// `flush.before.ack=false` (see `needsSyncBeforeAck`).
     ///
     /// Does nothing if a sync is already in flight. When that sync ends, `acknowledgeUnsyncedRecords` starts another
     /// sync if a marker is still unsynced.

@@ -305,10 +305,10 @@ package final class ReplicaLifecycleManager {
     /// Removes a replica from this broker. The replica's directory is renamed immediately, so that a new topic can use
     /// the same name. The directory is deleted after `file.delete.delay.ms`, except in these cases:
     ///
-    /// - If the topic can be undeleted, the log is retained for that purpose.
+    /// - If the topic can be undeleted, the log is normally retained for that purpose.
     /// - If `isStray` is true, the log stays on disk as a stray log, which the broker does not serve.
-    /// - After a recovery of the metadata quorum, the broker temporarily deletes no records. During that time, every
-    ///   log that has records also stays as a stray log.
+    /// - While a recovery of the metadata quorum awaits the operator's confirmation, a log that has records also stays
+    ///   as a stray log.
     ///
     /// - Parameter isStray: True if this broker has seen no request to delete the replica.
     package func discard(_ partition: Partition, isStray: Bool = false) {

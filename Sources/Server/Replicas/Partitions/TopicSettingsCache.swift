@@ -70,9 +70,8 @@ package final class TopicSettingsCache {
 
     /// Logs a warning that a topic enables tiered storage although this broker has no tiered storage.
     ///
-    /// The broker keeps running (docs/design/storage.md). Its replicas of the topic ignore the local retention settings
-    /// and do not advance their log start offsets. Even as leaders, these replicas therefore never delete a record that
-    /// has not been uploaded yet.
+    /// The broker keeps running (docs/design/storage.md). Its replicas of the topic ignore the local retention
+    /// settings, so these settings cannot delete a record that has not been uploaded yet.
     private func warnOfTieredStorage(_ topic: Identifier) {
         context.node.log.write(
             .warn, "tieredTopicStoredLocally", peer: topic.text,

@@ -133,8 +133,8 @@ package final class RequestMonitor: Sendable {
         return failure
     }
 
-    /// Records that a consumer's fetch from `offset` has returned no records, although the log of `partition` continues
-    /// beyond that offset.
+    /// Records that a consumer's fetch has returned no records, although the log of `partition` has more records.
+    /// `offset` is the end of the records that the consumer may read.
     func consumerWaited(_ request: Request, partition: String, offset: Offset, cause: String) {
         let key = RepeatedFailureDetector.Key(
             api: .fetch, error: .none, resource: "\(partition)@\(offset.rawValue)")

@@ -37,8 +37,9 @@ public final class SetAsideRegistry: Sendable {
     /// False if the operator has chosen to delete records instead of setting them aside.
     public var isEnabled: Bool { retention != .zero }
 
-    /// True if this broker must delete no data because an operator has not yet confirmed a recovery of the controller
-    /// quorum. The value is nil until the node has published metadata.
+    /// True while an operator has not yet confirmed a recovery of the controller quorum. During that time, this broker
+    /// postpones automatic deletions of data, such as retention. The value is nil until the node has published
+    /// metadata.
     ///
     /// This property is a copy of `ShardContext.isDeletionHeld` that background threads can read.
     public var isDeletionHeld: Bool? {

@@ -4,8 +4,8 @@ public import Model
 internal import Synchronization
 
 /// The past assignments and leader elections of this broker's replicas. The node builds this history by replaying the
-/// metadata log, so the history also includes changes that happened while the node was down. The history starts at the
-/// node's latest metadata snapshot or at the latest quorum recovery.
+/// metadata log, so the history normally includes changes that happened while the node was down. The history starts at
+/// the metadata snapshot that the node loaded at startup. A quorum recovery clears the history.
 public final class ReplicaHistory: Sendable {
     private struct Leadership {
         /// The last broker that was the leader.
@@ -17,8 +17,8 @@ public final class ReplicaHistory: Sendable {
 
     /// One value for each existing partition that the replayed metadata has assigned to this broker at some time.
     private let topics = Mutex<[TopicID: [Int32: Leadership]]>([:])
-    /// The deleted topics that had a replica on this broker at the time of their deletion, according to the metadata
-    /// records that this broker has replayed.
+    /// The deleted topics that had a replica on this broker at some time, according to the metadata records that this
+    /// broker has replayed.
     private let deletedTopics = Mutex<Set<TopicID>>([])
     /// The maximum size of `deletedTopics`. Further topic deletions are not recorded. If the broker still has a log of
     /// such an unrecorded topic, it keeps that log as a stray log.
@@ -80,8 +80,8 @@ public final class ReplicaHistory: Sendable {
     /// Returns true if the replayed metadata has assigned the partition to this broker at some time.
     public func wasAssigned(_ key: PartitionKey) -> Bool { leadership(of: key) != nil }
 
-    /// Returns true if the replayed metadata log shows that the topic was deleted while this broker had one of the
-    /// topic's replicas.
+    /// Returns true if the replayed metadata log shows that the topic was deleted, and that this broker had one of the
+    /// topic's replicas at some time before the deletion.
     public func wasDeleted(_ topic: TopicID) -> Bool {
         deletedTopics.withLock { $0.contains(topic) }
     }

@@ -23,7 +23,7 @@ final class ReadWaiter: Sendable {
 /// - A new entry cannot be evicted until it has been read or `protectionTime` has passed. Concurrent readers therefore
 ///   do not evict each other's blocks before using them.
 /// - A block of records counts as *unread* until a reader has reached its end. The cache evicts an unread block only if
-///   no other entry can be evicted, and only to make room for a fetch that has already had to wait.
+///   no other entry can be evicted. Read-ahead does not evict unread blocks to reserve its memory.
 final class RemoteReadCache: Sendable {
     enum Part: Hashable, Sendable {
         case manifest

@@ -200,9 +200,9 @@ final class SegmentDiscovery {
     /// Checks that the segments in `candidates` belong to this cluster, and adds them to the remote log metadata. Then
     /// continues with the segments in `remaining`.
     ///
-    /// If two segments overlap and their records conflict, neither segment is added. Overlapping segments must
-    /// therefore be checked together. If the first segment in `remaining` overlaps a candidate, this method postpones
-    /// the check, and first collects more candidates from `remaining`.
+    /// Overlapping segments must be checked together, because their records may conflict. If the first segment in
+    /// `remaining` overlaps a candidate, this method postpones the check, and first collects more candidates from
+    /// `remaining`.
     private func indexCandidates(before remaining: ArraySlice<ListedSegment>) {
         if let next = remaining.first,
             candidates.contains(where: { $0.metadata.endOffset >= next.name.startOffset })

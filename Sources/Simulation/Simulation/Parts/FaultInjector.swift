@@ -244,9 +244,9 @@ final class FaultInjector {
         node.replaceDisk()
     }
 
-    /// Damages one batch on `node`. This method usually flips one bit in the batch, but sometimes deletes the batch's
-    /// whole segment instead. It chooses a batch that all other replicas also have, and returns false if the node has
-    /// no such batch.
+    /// Damages a batch on `node`. This method usually flips one bit in the batch, but sometimes truncates or deletes
+    /// the batch's segment instead. It chooses a batch that all other replicas also have. Returns false if it has
+    /// damaged nothing.
     @discardableResult
     func flipBit(on node: SimulatedNode, inHeader: Bool = false) -> Bool {
         guard node.role.isBroker, replaced == nil, bitFlipNode == nil || bitFlipNode == node.id

@@ -88,7 +88,8 @@ public struct ReplicaLogEnd: Hashable, Sendable {
         startOffset < other.startOffset && !hasRecordsOfLastLeader
     }
 
-    /// True if the log has records of the leader epoch that precedes the epoch without a leader.
+    /// True if the log has records from the partition's most recent leader. The partition has no leader in
+    /// `request.leaderEpoch`, so the check looks for records of the previous epoch.
     private var hasRecordsOfLastLeader: Bool { epochEnds.last?.epoch.next == request.leaderEpoch }
 
     /// Returns the offset up to which both logs are identical, or nil if the reports share no leader epoch (KIP-279).

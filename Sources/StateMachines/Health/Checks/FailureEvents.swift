@@ -16,7 +16,8 @@ package enum FailureEvents {
         /// The logged event does not count as a failure, because the given health check reports the same problem for as
         /// long as the problem lasts.
         case check(HealthCheck)
-        /// The log event reports a fatal failure. The node's process exits after it has logged the event.
+        /// The node's process exits after it has logged the event. The event reports a fatal failure, or a failure
+        /// during shutdown.
         case exit
     }
 

@@ -8,7 +8,7 @@ package import Model
 ///   but consumers cannot read them.
 package struct RecoveryConfirmation: Sendable {
     /// The brokers that are waiting for the operator to confirm the recovery of the metadata quorum. These brokers
-    /// delete no records until then.
+    /// suspend retention and compaction until then.
     package private(set) var examined: Set<BrokerID> = []
     /// Messages for the operator about committed records that consumers can no longer read.
     ///

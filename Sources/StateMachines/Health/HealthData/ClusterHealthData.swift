@@ -17,11 +17,11 @@ package struct ClusterHealthData: Sendable {
     package var clusterID: String
     /// The time at which this health data was collected, according to the wall clock of the collecting process.
     package var now: Timestamp
-    /// The node that has collected this health data in order to compute its own metrics. The value is nil if a process
-    /// outside the cluster has collected the data.
+    /// The node that has collected this health data for its own metrics or readiness probe. The value is nil if a
+    /// process outside the cluster has collected the data.
     ///
-    /// A node's metrics report only the problems of that node. The quorum leader's metrics additionally report the
-    /// problems of the voters.
+    /// A node does not query other nodes for this data. It uses only its own state and its copy of the cluster
+    /// metadata.
     package var observingNode: BrokerID?
     /// The registered brokers, sorted by ID.
     package var brokers: [BrokerHealthData] = []

@@ -25,7 +25,7 @@ public struct RecoveryEvidence: Sendable {
         /// a shorter log than an intact replica. A leader election prefers the longest log, so the intact replica wins.
         case endAtCorruption
         /// Recovery truncates the log at the first damaged batch or at the first offset gap, whichever comes first.
-        /// Raft requires this behavior.
+        /// Raft requires this behavior. A gap at the start of the log normally causes no truncation.
         case endAtAnyDamage
     }
 

@@ -2,8 +2,8 @@ public import Model
 
 /// The changes that log recovery must make to a log, and the data loss that recovery has found.
 public struct RecoveryPlan: Hashable, Sendable {
-    /// The point at which recovery truncates the log, or nil if no truncation is needed. Recovery moves the data after
-    /// this point out of the log, but keeps that data on disk.
+    /// The point at which recovery truncates the log, or nil if no truncation is needed. Recovery normally saves the
+    /// removed data on disk, so that an operator can examine it.
     public var truncationPoint: LogPoint?
     /// The points at which recovery shortens inactive segments that end with invalid bytes. Each point is the start of
     /// the invalid bytes. Recovery removes these bytes, but keeps the later segments.

@@ -106,11 +106,13 @@ final class SQLSinkTask: SinkTask {
 
     /// Writes the records that the previous call has deferred, followed by `records`.
     ///
-    /// When a table rejects a record, either the record is invalid or the table is rejecting all records. If the table
-    /// accepts a later record, the sink concludes that the rejected record is invalid. Otherwise the cause is unknown,
-    /// and this method defers the rejected record and all following records to the next call.
+    /// If the sink is configured to skip invalid records, it must tell an invalid record from a table that rejects all
+    /// records. Some database errors can have either cause. After such an error, the sink skips the rejected record
+    /// only if the table accepts a later record. Otherwise, this method defers the rejected record and all following
+    /// records to the next call.
     ///
-    /// - Throws: The database's error, if a record would have to be deferred for a second time.
+    /// - Throws: The database's error, if the write fails and the sink can neither skip nor defer the record. A record
+    ///   is deferred only once.
     private func write(_ records: [SinkRecord], with writer: TableWriter) throws {
         let all = deferred + records
         var batch = BatchWriter(all, writer: writer, reporter: context.errantRecordReporter)

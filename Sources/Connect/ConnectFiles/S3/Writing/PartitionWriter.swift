@@ -36,8 +36,9 @@ final class PartitionWriter {
         /// The schemas of the records in this batch, in the order of their first appearance. The sink writes separate
         /// S3 objects for each schema.
         var schemas: [Schema?] = []
-        /// The number of records that the sink added to this batch before the latest schema change. These records do
-        /// not count towards `flush.size` (docs/design/connect.md).
+        /// The number of records in this batch that do not count towards `flush.size`, because the sink added them
+        /// before a new schema appeared (docs/design/connect.md). A return to an earlier schema resets the number to
+        /// zero.
         var uncountedRecords = 0
         var isClosing = false
         /// The S3 objects whose upload is not complete, in creation order. `positions` maps the ID of each object to
