@@ -26,13 +26,21 @@ extension InvariantChecker {
     }
 
     /// Returns the newest committed record of each key that any of `nodes` has, in the order of the offsets.
-    package func newestStoredRecords(of topicPartition: TopicPartition, on nodes: [BrokerID])
-        -> [StoredRecord]
-    {
+    ///
+    /// - Parameter losingPower: The node that is about to lose power, if any. The result omits a record whose only copy
+    ///   is on that node and is not synced yet, because the power loss may remove that copy.
+    package func newestStoredRecords(
+        of topicPartition: TopicPartition, on nodes: [BrokerID], losingPower: BrokerID?
+    ) -> [StoredRecord] {
         let end = committedEnd(of: topicPartition)
         let committed = storedRecords(of: topicPartition, on: nodes).filter { $0.offset < end }
         let newest = Dictionary(committed.map { ($0.key, $0) }) { $0.offset > $1.offset ? $0 : $1 }
-        return newest.values.sorted { $0.offset < $1.offset }.compactMap { record in
+        let safeCopies = nodes.flatMap {
+            storedRecords(of: topicPartition, on: [$0], $0 == losingPower ? .durable : .visible)
+        }
+        let safeOffsets = Set(safeCopies.map(\.offset))
+        let survivors = newest.values.filter { safeOffsets.contains($0.offset) }
+        return survivors.sorted { $0.offset < $1.offset }.compactMap { record in
             record.value?.utf8.map { StoredRecord(offset: record.offset, value: $0) }
         }
     }
@@ -53,10 +61,11 @@ extension InvariantChecker {
                 + "\(lost.offset.rawValue)")
     }
 
-    private func storedRecords(of topicPartition: TopicPartition, on nodes: [BrokerID])
-        -> [RecordFingerprint]
-    {
-        nodes.flatMap { partitions.disks.allLogs(of: $0, topicPartition) }
+    private func storedRecords(
+        of topicPartition: TopicPartition, on nodes: [BrokerID],
+        _ depth: OnDiskLogView.ContentView = .visible
+    ) -> [RecordFingerprint] {
+        nodes.flatMap { partitions.disks.allLogs(of: $0, topicPartition, depth) }
             .flatMap { $0.records(in: .zero..<Offset(.max)) }
     }
 }

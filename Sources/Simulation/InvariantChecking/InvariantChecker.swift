@@ -208,7 +208,7 @@ public final class InvariantChecker {
     /// node has removed from the log and saved in a separate directory for an operator.
     package func storedOffsets(of topicPartition: TopicPartition, on node: BrokerID) -> Set<Offset>
     {
-        let batches = disks.allLogs(of: node, topicPartition).flatMap {
+        let batches = disks.allLogs(of: node, topicPartition, .visible).flatMap {
             $0.fingerprints(in: .zero..<Offset(.max))
         }
         return Set(batches.map(\.baseOffset))

@@ -140,12 +140,14 @@ final class NodeDiskRegistry {
 
     /// Returns all logs of a partition in all log directories of the node. The result includes the set-aside logs, in
     /// which the node keeps removed records so that an operator can export them.
-    func allLogs(of node: BrokerID, _ partition: TopicPartition) -> [OnDiskLogView] {
+    func allLogs(of node: BrokerID, _ partition: TopicPartition, _ depth: OnDiskLogView.ContentView)
+        -> [OnDiskLogView]
+    {
         let parents = (disks[node]?.paths ?? []).map {
             $0.split(separator: "/", omittingEmptySubsequences: false).dropLast()
         }
         return Set(parents.filter { $0.last == "\(partition)"[...] }).compactMap {
-            log(of: node, in: $0.joined(separator: "/"), .visible)
+            log(of: node, in: $0.joined(separator: "/"), depth)
         }
     }
 

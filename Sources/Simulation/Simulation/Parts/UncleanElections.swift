@@ -70,10 +70,12 @@ final class UncleanElections: SwarmPart {
         }
         for broker in cluster.brokers where broker !== stale { broker.kill() }
         if selection.permits(.diskReplacement), cluster.isChosen(oneIn: 2) { leader.replaceDisk() }
+        let losesPower = cluster.isChosen(oneIn: 2)
         // Collect the records that the followers have, all of which must survive the election. The former leader may
         // never return, so the followers may have the only copies.
-        let survivors = checker.newestStoredRecords(of: partition, on: followers.map(\.id))
-        let isElected = elect(stale)
+        let survivors = checker.newestStoredRecords(
+            of: partition, on: followers.map(\.id), losingPower: losesPower ? stale.id : nil)
+        let isElected = elect(stale, afterPowerLoss: losesPower)
         for broker in cluster.brokers where broker !== leader { broker.start() }
         workload.admin.configureCluster(Self.throttle, "\(Int64.max)")
         cluster.waitUntil("the other follower is in sync") {
@@ -129,8 +131,8 @@ final class UncleanElections: SwarmPart {
     /// Makes the out-of-date broker `stale`, which is the only running broker, the leader of `partition`. Does the same
     /// for the partitions that a cluster mirror writes to (`mirrored`). Returns true if at least one of these elections
     /// was unclean.
-    private func elect(_ stale: SimulatedNode) -> Bool {
-        if cluster.isChosen(oneIn: 2) {
+    private func elect(_ stale: SimulatedNode, afterPowerLoss: Bool) -> Bool {
+        if afterPowerLoss {
             cluster.wait(0...500)
             stale.losePower()
             stale.start()
