@@ -25,6 +25,8 @@ final class SegmentComparison {
     private let leader: BrokerID
     private let reader: ReplicaReader
     private var walk: DigestComparison
+    /// True if a part of the segment was not compared. The comparison then cannot prove that the segments are equal.
+    private var hasSkippedRanges = false
     private let completion: (Outcome) -> Void
     /// A function that takes a byte count and a closure, and calls the closure after the throttling delay for those
     /// bytes.
@@ -47,6 +49,13 @@ final class SegmentComparison {
     /// Fetches the next batches from the leader and compares them with the local segment.
     func step() {
         guard partition.role == .follower(of: leader) else { return completion(.unknown) }
+        // The log can start inside the segment, for example after DeleteRecords. A fetch below the log start offset
+        // would fail in every scrub round, and the leader would report these failures as a health problem.
+        if walk.next < partition.log.logStartOffset {
+            walk.skipRanges(below: partition.log.logStartOffset)
+            hasSkippedRanges = true
+            if walk.isDone { return completion(.unknown) }
+        }
         reader.read(from: walk.next, at: leader) { [weak self] result in
             guard let self else { return }
             guard case .success(let bytes) = result else { return self.completion(.unknown) }
@@ -63,7 +72,7 @@ final class SegmentComparison {
                 if let range = walk.compare(batch.header) {
                     return completion(.differs(from: range.lowerBound, below: range.upperBound))
                 }
-                if walk.isDone { return completion(.same) }
+                if walk.isDone { return completion(hasSkippedRanges ? .unknown : .same) }
             }
         } catch {
             return completion(.unknown)

@@ -25,6 +25,12 @@ public struct DigestComparison: Sendable {
 
     public var isDone: Bool { index == marks.count }
 
+    /// Skips the ranges that would need a batch below `logStartOffset`, because the other replica does not serve
+    /// deleted records. A digest covers a whole range, so the rest of such a range cannot be compared either.
+    public mutating func skipRanges(below logStartOffset: Offset) {
+        while !isDone, next < logStartOffset { finishRanges(upTo: marks[index].end) }
+    }
+
     /// Processes the other replica's next batch. Returns the offset range in which the replicas differ, or nil if no
     /// difference has been found.
     public mutating func compare(_ batch: RecordBatchHeader) -> Range<Offset>? {

@@ -80,4 +80,25 @@ struct CompactedDigestTests {
         var walk = DigestComparison(from: 0, marks: one)
         #expect(other.compactMap { walk.compare($0) } == [6..<10])
     }
+
+    @Test
+    func `comparing replica log digests starts at the first range without deleted records`() throws
+    {
+        var batches = try headers(at: [0, 2, 4, 6, 8, 10])
+        let local = marks(batches, after: [2, 6])
+        func comparison(logStart: Offset) -> DigestComparison {
+            var walk = DigestComparison(from: 0, marks: local)
+            walk.skipRanges(below: logStart)
+            return walk
+        }
+        #expect(comparison(logStart: 0).next == 0)
+        #expect(comparison(logStart: 4).next == 4)
+        #expect(comparison(logStart: 5).next == 8)
+        #expect(comparison(logStart: 9).isDone)
+        batches[4].crc ^= 1
+        var walk = comparison(logStart: 1)
+        #expect(walk.next == 4)
+        #expect(batches[2...4].allSatisfy { walk.compare($0) == nil })
+        #expect(walk.compare(batches[5]) == 8..<12)
+    }
 }
