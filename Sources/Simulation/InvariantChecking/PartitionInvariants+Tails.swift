@@ -41,7 +41,10 @@ extension PartitionInvariants {
         // removes a batch, readers stop seeing the batch before the removal is durable.
         guard start < status.durableEnd, !status.isCompacted else { return }
         let range = start..<status.durableEnd
-        guard durable.fingerprints(in: range) != visible.fingerprints(in: range) else { return }
+        let (synced, readable) = (durable.fingerprints(in: range), visible.fingerprints(in: range))
+        // `durable` may have more batches than `visible`. If the power failed in this event loop iteration, the segment
+        // files have already lost their unsynced batches, but the journal still holds these batches.
+        guard synced != readable, !readable.allSatisfy(synced.contains) else { return }
         violations.report(
             .durableIsSynced,
             "\(status.partition): node \(node.rawValue) counts the offsets from \(start.rawValue) to "
