@@ -103,7 +103,7 @@ extension ClusterMirrorCommand: ClusterMirrorMessage {}
 extension ClusterMirrorResult: ClusterMirrorMessage {}
 
 /// A `ClusterMirrorQuery` is sent as a tagged field of a DescribeCluster request, and so is a `ClusterMirrorCommand`.
-/// The query and its response use their own tag, so that the receiver can tell a query from a command.
+/// The query and its response use their own tag, so that the receiver can distinguish a query from a command.
 extension ClusterMirrorQuery: ExtensionMessage {
     public static var tag: UInt32 { 0x4da1 }
 }

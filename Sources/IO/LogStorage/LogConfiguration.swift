@@ -36,7 +36,7 @@ public struct LogConfiguration: Hashable, Sendable {
     /// True if the node uses tiered storage. The value matters only when a log is opened without a manifest file, for
     /// example a log that Apache Kafka has written.
     ///
-    /// The manifest normally tells whether the log has remote segments. If the manifest is missing and this value is
+    /// The manifest normally records whether the log has remote segments. If the manifest is missing and this value is
     /// true, the log assumes that the records below its first local segment may be in tiered storage.
     public var adoptsRemoteSegments = false
 

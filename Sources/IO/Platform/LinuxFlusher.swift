@@ -15,7 +15,7 @@ internal import Synchronization
 ///
 /// Threads start on demand. After the flusher is deallocated, the threads finish the pending requests and exit.
 public final class LinuxFlusher: Flusher {
-    /// A handle through which a running `SyncBatch` tells the flusher each time that an fsync has completed.
+    /// A handle through which a running `SyncBatch` notifies the flusher each time that an fsync has completed.
     struct Progress: Sendable {
         /// The handle through which the blocking task on the current thread reports its completed fsyncs, or nil if the
         /// thread is not running a blocking task of the flusher.

@@ -32,7 +32,7 @@ public final class RemoteStorageManager: Sendable {
 
     /// Creates a manager. If encryption is enabled, this initializer blocks while it reads and checks the key files.
     ///
-    /// - Parameter storeVerifiesUploads: A closure that tells whether the object store has confirmed the checksums of
+    /// - Parameter storeVerifiesUploads: A closure that returns true if the object store has confirmed the checksums of
     ///   all uploads so far. If the closure returns false, the manager verifies an upload by downloading the object
     ///   again.
     public init(

@@ -302,7 +302,7 @@ final class MirrorCommand {
         }
     }
 
-    /// Stores `summary` in the command's result. `rejection` is a message that asks the operator to repeat the command
+    /// Stores `summary` in the command's result. The `rejection` message directs the operator to repeat the command
     /// with an additional flag. If it is set, a real run fails with that message, and a dry run adds it as a warning.
     private func report(_ summary: [String], rejection: String?) throws(MirrorError) {
         result.summary = summary.map { $0.truncated(toBytes: 4_000) }
@@ -416,8 +416,8 @@ final class MirrorCommand {
         of topics: [MirroredTopic], with client: SourceCluster, in topology: ClusterTopology
     ) {
         let sourceTopics = SourceTopic.all(in: topology)
-        // Check that nobody has written to the source since the failover. Each source partition must still have the end
-        // offset that the mirror stored at the failover. A partition that was created later must be empty.
+        // Check that no client has written to the source since the failover. Each source partition must still have the
+        // end offset that the mirror stored at the failover. A partition that was created later must be empty.
         let expected = topics.flatMap { topic in
             let cuts = topic.state.partitions
             return (0..<max(cuts.count, sourceTopics[topic.name]?.partitionCount ?? 0)).map {

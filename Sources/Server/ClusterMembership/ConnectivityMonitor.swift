@@ -10,8 +10,8 @@ internal import WireMessages
 /// these checks make the broker's health metrics agree with the tools (docs/design/health.md). Confined to the metadata
 /// loop.
 ///
-/// - If the broker cannot reach a controller, the monitor asks the other brokers whether they can. Their responses show
-///   whether this broker is isolated or the quorum is lost.
+/// - If the broker cannot reach a controller, the monitor queries the other brokers to check whether they can. Their
+///   responses show whether this broker is isolated or the quorum is lost.
 /// - In a single-broker cluster, no other broker can test the broker's advertised address, so the monitor connects to
 ///   that address itself. It repeats this test until the test succeeds or a client has used an advertised address.
 final class ConnectivityMonitor {

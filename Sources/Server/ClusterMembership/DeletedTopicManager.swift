@@ -15,7 +15,7 @@ internal import WireMessages
 ///
 /// - It lets each shard make progress on restoring the logs of undeleted topics.
 /// - It lets each log directory release the kept logs that are no longer needed.
-/// - It tells the controller which logs this broker has kept, if the metadata does not show that yet.
+/// - It reports to the controller which logs this broker has kept, if the metadata does not show that yet.
 final class DeletedTopicManager {
     private typealias Copy = DeletedTopicReport.PartitionCopy
 

@@ -235,7 +235,7 @@ package final class MetadataPublisher {
         published?(delta)
     }
 
-    /// Tells the `SetAsideRegistry` whether this broker must suspend the deletion of records, and logs any change.
+    /// Reports to the `SetAsideRegistry` whether this broker must suspend the deletion of records, and logs any change.
     /// Deletion is suspended after the controller quorum was recovered from metadata that may be outdated
     /// (`DeletionHold`).
     ///

@@ -30,7 +30,7 @@ enum StallFencing: Equatable {
 
     /// Records that the controller has committed the test record that this broker requested.
     ///
-    /// A broker with stalled storage requests this test before it asks to be fenced. The test shows that the
+    /// A broker with stalled storage requests this test before it requests to be fenced. The test shows that the
     /// controller's disks are not stalled too. A stalled controller could fence the broker only after the stall had
     /// ended, and such late fencing would prolong the outage.
     ///

@@ -180,8 +180,8 @@ final class MirroredOffsetWriter {
     /// failback. The failback has removed the output that their applications wrote in that period. These groups must
     /// process their input again, so they restart at the log start offset.
     ///
-    /// This method recognizes such a group by two facts: the group's offset in this cluster was committed before the
-    /// failback, and the source cluster has no offset for the same group and partition.
+    /// This method recognizes such a group by two conditions: the group's offset in this cluster was committed before
+    /// the failback, and the source cluster has no offset for the same group and partition.
     private func rewindDivergentOffsets(
         of topic: TopicImage, _ state: MirroredTopicState,
         except groups: [MirroredGroupOffsets.Group], in pass: Pass, isCopied: (Identifier) -> Bool

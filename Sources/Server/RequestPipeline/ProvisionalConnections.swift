@@ -19,7 +19,7 @@ internal import Wire
 ///
 /// - It sends any other request before it is admitted.
 /// - It times out.
-/// - It is evicted to make room for another connection.
+/// - It is evicted to free capacity for another connection.
 /// - The capacity that is reserved for other brokers (`PeerReserve`) is used up.
 final class ProvisionalConnections {
     /// The upper bound on the number of provisional connections per event loop.

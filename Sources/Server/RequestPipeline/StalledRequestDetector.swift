@@ -48,7 +48,7 @@ struct StalledRequestDetector {
             ])
     }
 
-    /// Returns true for the APIs that applications need and that a healthy cluster answers promptly.
+    /// Returns true for the APIs that applications need and that a healthy cluster serves promptly.
     ///
     /// The result is false for requests that can have a valid reason to wait. Produce, Fetch and administrative
     /// requests can wait as long as the client specifies. JoinGroup and SyncGroup can wait for other group members, so

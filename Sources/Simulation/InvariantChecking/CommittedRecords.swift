@@ -77,7 +77,7 @@ struct CommittedRecords {
 
     /// Returns true if compaction is allowed to remove the record.
     ///
-    /// The method always returns true for tombstones and transactional records. An exact answer for these records would
+    /// The method always returns true for tombstones and transactional records. An exact result for these records would
     /// depend on the time and on the transaction's outcome. The simulation verifies these records separately, by
     /// checking what `read_committed` consumers receive.
     private func mayBeRemoved(_ record: RecordFingerprint) -> Bool {

@@ -5,8 +5,8 @@ public import Model
 /// keeps this state only in memory.
 ///
 /// A rejected process is either the registered broker after a restart, or a second broker with the same broker ID. To
-/// tell these cases apart, the controller tests whether the registered process is still alive. It sends the UUID of the
-/// rejected process to the registered process in a heartbeat response. If a later heartbeat echoes that UUID, both
+/// distinguish these cases, the controller tests whether the registered process is still alive. It sends the UUID of
+/// the rejected process to the registered process in a heartbeat response. If a later heartbeat echoes that UUID, both
 /// processes were running at the same time (docs/design/replication.md).
 struct RejectedProcessTracker: Sendable {
     /// How long a process is tracked after its last registration attempt.

@@ -50,8 +50,8 @@ public struct ControllerSettings: Sendable {
     ///
     /// A heartbeat response gives a broker a lease, during which the broker may keep leading its partitions. Before the
     /// controller grants a lease, the voters must have confirmed that this controller still leads the quorum. If the
-    /// last confirmation is older than this limit when the heartbeat arrives, the controller first asks the voters
-    /// again.
+    /// last confirmation is older than this limit when the heartbeat arrives, the controller first requests a new
+    /// confirmation from the voters.
     public static let confirmationAgeMax = Duration.milliseconds(500)
     /// The default time that a broker has to reconnect after losing its heartbeat connection. A broker's leadership
     /// lease must expire before this period or `activationGrace` ends.

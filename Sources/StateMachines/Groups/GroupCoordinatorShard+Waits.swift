@@ -9,7 +9,7 @@ public struct CoordinatorWait: Hashable, Sendable {
     public let group: Identifier
     public let kind: Kind
     /// The generation of a classic group, or the epoch of the latest assignment for any other group. A caller can
-    /// compare this number with an earlier value to tell whether the group is still in the same rebalance.
+    /// compare this number with an earlier value to determine whether the group is still in the same rebalance.
     public let epoch: Int32
 }
 

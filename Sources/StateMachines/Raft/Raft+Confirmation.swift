@@ -22,9 +22,9 @@ extension Raft {
         return times.count < voters.majority ? nil : times.sorted(by: >)[voters.majority - 1]
     }
 
-    /// Asks the voters to confirm that this replica is still the leader. The leader keeps sending BeginQuorumEpoch
-    /// until a majority of the voters has accepted a request that was sent at or after `now`. A replica that is not the
-    /// leader ignores the call.
+    /// Requests that the voters confirm that this replica is still the leader. The leader keeps sending
+    /// BeginQuorumEpoch until a majority of the voters has accepted a request that was sent at or after `now`. A
+    /// replica that is not the leader ignores the call.
     public mutating func requestConfirmation(now: Instant, _ effects: inout [Effect]) {
         defer { assertInvariants() }
         guard isLeader else { return }

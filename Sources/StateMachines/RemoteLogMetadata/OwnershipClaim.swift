@@ -4,7 +4,7 @@ public import Model
 /// (docs/design/tiered-storage.md). An *owner object* in the bucket names the current owner.
 ///
 /// A cluster must acquire the ownership again after all of its machines have rebooted or moved. Such a cluster cannot
-/// tell whether it is the original owner, or a clone that runs on copies of the owner's disks.
+/// determine whether it is the original owner, or a clone that runs on copies of the owner's disks.
 ///
 /// The broker writes a random ID (a *claim*) to the owner object, and waits. If the owner is another cluster that is
 /// still running, that cluster's periodic tiered storage task removes the claim. If the claim is still there after the

@@ -265,8 +265,8 @@ public struct LeaderReplica: Sendable {
 
     // MARK: Slow replicas
 
-    /// How long a slow partition leader waits before it asks the controller again to move the leadership to another
-    /// replica. In a mixed cluster, the active controller can be an Apache Kafka node, which rejects every such
+    /// How long a slow partition leader waits before it requests again that the controller move the leadership to
+    /// another replica. In a mixed cluster, the active controller can be an Apache Kafka node, which rejects every such
     /// request. This backoff keeps the leader from retrying constantly.
     static let slowHandOverBackoff = Duration.seconds(10)
 

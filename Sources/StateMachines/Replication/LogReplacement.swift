@@ -111,8 +111,8 @@ public struct LogReplacement: Equatable, Sendable {
         progress.advanced(to: copiedEnd, now: now)
     }
 
-    /// Records that a read from the leader has failed. Before the follower reads again, it must ask the leader again
-    /// whether the follower's current log has diverged.
+    /// Records that a read from the leader has failed. Before the follower reads again, it must check again with the
+    /// leader whether the follower's current log has diverged.
     public mutating func readFailed() {
         if phase == .reading { phase = .comparing }
     }

@@ -13,7 +13,7 @@ public struct PartitionLeadership: Hashable, Sendable {
 }
 
 /// The reason why a broker or an offline command removes or rewrites records (decision 0507). The associated values
-/// hold the facts that justify the removal, for example which leader has reported that the log diverges.
+/// hold the evidence that justifies the removal, for example which leader has reported that the log diverges.
 ///
 /// No reason depends on the ISR or on the eligible leader replicas, because a broker's view of these sets can be
 /// outdated.
@@ -163,8 +163,8 @@ public struct RemovalPolicy: Sendable {
     /// log. These callers have no access to the partition's leader or to the cluster metadata, so the decision uses
     /// neither.
     ///
-    /// Such a caller cannot continue without removing the records, so it cannot handle a refusal. If this policy
-    /// refuses the removal for the given `reason`, the caller has a bug, and the process crashes before the log
+    /// Such a caller cannot continue without removing the records, so it cannot handle a rejection. If this policy
+    /// rejects the removal for the given `reason`, the caller has a bug, and the process crashes before the log
     /// changes.
     ///
     /// - Returns: True if the records must be kept on disk outside the log, and false if they may be deleted.
@@ -199,7 +199,7 @@ public struct RemovalPolicy: Sendable {
             // The records that the replica removes here may be committed records that no other replica has, so keep a
             // copy on disk (`.setAside`). Even the leader can lack committed records, in these cases:
             // - The leader is an Apache Kafka broker.
-            // - The leader has lost records, and an operator has told it to continue anyway.
+            // - The leader has lost records, and an operator has instructed it to continue anyway.
             // - The leader won an unclean election. A follower cannot rule this out, because a metadata snapshot does
             //   not show past elections.
             return isDeletionHeld || isSetAsideEnabled ? .setAside : .delete

@@ -22,8 +22,8 @@ public import Model
 /// - A follower in another rack may have a high latency only because it is far away. Such a follower is an outlier only
 ///   if it also reports slow disk syncs, or if its latency has risen to `outlierFactor` times its normal latency.
 /// - A slow disk can block the leader's event loop. All followers then seem to be as slow as the leader, so the median
-///   is too high. For this case, other brokers tell the leader what latency they measure for healthy replicas. The
-///   detector compares the leader with the lower of the reported latency and the median.
+///   is too high. For this case, other brokers report to the leader the latency that they measure for healthy replicas.
+///   The detector compares the leader with the lower of the reported latency and the median.
 /// - A heavily loaded partition can make any leader slow. Suppose that slow broker A hands its leaderships to broker B.
 ///   A recovers, and B becomes slow. Another handover would only move the problem again. The detector therefore sets
 ///   `followsLeadership` on B's log directory, and B keeps the leaderships.

@@ -58,7 +58,7 @@ extension BackupSession {
     }
 
     /// Stores the IDs of the producers for which no transaction coordinator is currently writing commit or abort
-    /// markers. The backup uses this information to tell a producer's consecutive transactions apart.
+    /// markers. The backup uses this information to distinguish a producer's consecutive transactions.
     ///
     /// The caller must perform these steps in order, and finish each step before it starts the next:
     ///

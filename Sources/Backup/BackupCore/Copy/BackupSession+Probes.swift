@@ -184,7 +184,7 @@ extension BackupSession {
         let error = BackupError(
             "\(partition) cannot be read at offset \(fetch.offset.rawValue): \(cause).")
         // Never skip unreadable offsets in `__consumer_offsets`. The skipped records would be offset commits, so some
-        // groups would be restored with outdated offsets, and the backup could not tell which groups. The test of
+        // groups would be restored with outdated offsets, and the backup could not identify these groups. The test of
         // `logIDs` excludes this topic, because only its partitions have no log ID.
         guard attempt == nil, logIDs[partition] != nil, hasWaited(since: since, now: now) else {
             throw error

@@ -4,8 +4,8 @@ package import Model
 /// set of end offsets is called a consistent *cut*. docs/design/backup.md has the proof of the algorithm.
 ///
 /// The backup collects the input in several rounds, one after the other. Each round reads the high watermarks of all
-/// logs. Between two rounds, the backup asks the transaction coordinators which producers have no transaction markers
-/// in flight. The answers help to tell where one transaction of a producer ends and the next begins.
+/// logs. Between two rounds, the backup queries the transaction coordinators for the producers that have no transaction
+/// markers in flight. The responses help to determine where one transaction of a producer ends and the next begins.
 ///
 /// The algorithm works on *parts* (`TransactionPart`). A part is the set of batches that one transaction wrote to one
 /// partition. At first, the end offsets are the high watermarks of the first round. The algorithm then includes parts
@@ -68,7 +68,7 @@ package struct ConsistentCut {
     /// The producers for which no transaction coordinator was writing a commit or abort marker.
     ///
     /// The backup reads the high watermarks several times, and queries the coordinators after each read except the
-    /// last. The set at index `i` holds the coordinators' answers after read number `i`.
+    /// last. The set at index `i` holds the coordinators' responses after read number `i`.
     private let producersWithoutPendingMarkers: [Set<ProducerID>]
     private var partsByProducer: [ProducerID: [PartIndex]] = [:]
     private var logsByPartition: [TopicPartition: Int] = [:]
@@ -81,9 +81,9 @@ package struct ConsistentCut {
     /// Computes an end offset for each log, so that each transaction is either complete or absent.
     ///
     /// The caller must have read the high watermarks at least twice. Between every two consecutive reads, the caller
-    /// must have asked the transaction coordinators which commit or abort markers they were writing.
+    /// must have queried the transaction coordinators for the commit or abort markers that they were writing.
     ///
-    /// - Parameter producersWithoutPendingMarkers: The coordinators' answers, with one set for each interval between
+    /// - Parameter producersWithoutPendingMarkers: The coordinators' responses, with one set for each interval between
     ///   two reads. A set contains the producers for which no coordinator was writing a marker.
     package init(of logs: [Log], producersWithoutPendingMarkers: [Set<ProducerID>])
         throws(Undecided)

@@ -151,7 +151,7 @@ extension BackupLocation {
 
     /// Fails if the requested `time` is ambiguous. Suppose that the backup's clock was set back after the restore point
     /// `found` was taken. The clock may then have shown `time` twice, so that `time` could also mean a later restore
-    /// point. The backup cannot tell which clock setting was correct, so the error names both restore points.
+    /// point. The backup cannot determine which clock setting was correct, so the error names both restore points.
     ///
     /// - Parameter head: The manifest of the newest backup object to consider. The method examines the clock changes up
     ///   to this object, from newest to oldest.

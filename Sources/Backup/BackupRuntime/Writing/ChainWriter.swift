@@ -21,9 +21,9 @@ final class ChainWriter {
     /// this long, the writer therefore makes another pass, up to `passesMax` passes in total.
     private static let shortPassDuration = Duration.seconds(1)
     private static let passesMax = 3
-    /// The pause before the backup reads the high watermarks again. The backup repeats the read if it cannot yet tell
-    /// whether a transaction belongs before or after the new restore point. The pause gives the transaction time to
-    /// end.
+    /// The pause before the backup reads the high watermarks again. The backup repeats the read if it cannot yet
+    /// determine whether a transaction belongs before or after the new restore point. The pause gives the transaction
+    /// time to end.
     private static let undecidedPause = Duration.milliseconds(10)
 
     private let context: Context
@@ -178,8 +178,8 @@ final class ChainWriter {
     /// In two cases, the method creates no restore point and schedules a retry after the fetches:
     ///
     /// - The caller has passed the error of an earlier step as `failure`.
-    /// - A partition is unreadable, and `leaveOut` refuses to omit it from the restore point, for example because the
-    ///   partition has been failing for less than `failureTimeout`.
+    /// - A partition is unreadable, and `leaveOut` does not allow omitting it from the restore point, for example
+    ///   because the partition has been failing for less than `failureTimeout`.
     private func copy(pass: Int, startTime: Timestamp, failure: BackupError?) {
         let start = loop.now
         inheritTimeline()

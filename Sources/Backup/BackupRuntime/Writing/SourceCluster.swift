@@ -123,7 +123,7 @@ package final class SourceCluster {
     /// brokers that have not responded for `failureTimeout`. On success, `then` receives the IDs of these ignored
     /// brokers.
     ///
-    /// A successful check proves two facts:
+    /// A successful check proves that two conditions hold:
     ///
     /// - The leaders in `expected` were still the leaders when this method was called. If another broker had become a
     ///   leader, that broker would have reported the change.

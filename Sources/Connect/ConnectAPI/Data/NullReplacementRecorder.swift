@@ -4,7 +4,7 @@ private import Synchronization
 /// (docs/design/connect.md). Kafka's converters and transforms make this replacement by default.
 ///
 /// The worker installs one recorder on the thread of each task. Each time a plug-in has processed a record, the worker
-/// asks the recorder whether a field was affected.
+/// queries the recorder to check whether a field was affected.
 package final class NullReplacementRecorder: Sendable {
     @TaskLocal private static var current: NullReplacementRecorder?
 

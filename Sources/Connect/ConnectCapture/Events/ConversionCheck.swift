@@ -5,10 +5,10 @@ internal import ConnectDatabase
 ///
 /// The check is part of the comparison of a table with its topic. Comparing rows with events cannot reveal a conversion
 /// bug, because the comparison uses the same conversion code as the connector. This check needs an independent value,
-/// so it asks the database to return each checked column as a plain number too (the *reference*). The check then
+/// so it also queries the database for each checked column as a plain number (the *reference*). The check then
 /// decodes the converted value as a consumer would, and compares the result with the reference.
 package struct ConversionCheck {
-    /// The unit of a column's expected value. `ConversionCheck` asks the database for the expected value as a plain
+    /// The unit of a column's expected value. `ConversionCheck` queries the database for the expected value as a plain
     /// number, such as the days since 1970 for a date. It then compares that number with the value in the change event.
     package enum Quantity: Sendable {
         /// An integer or a decimal number.

@@ -40,8 +40,8 @@ final class BinlogSnapshots: SnapshotSource {
     /// in the binlog stream shortly before queries can see that transaction.
     func isStreamVisible(at position: BinlogPosition) throws -> Bool {
         // In the middle of a binlog transaction, the task has already streamed a part of that transaction. The checks
-        // below cover only the transactions that the task has read completely, so they cannot tell whether the current
-        // transaction is visible to queries. Return false to be safe.
+        // below cover only the transactions that the task has read completely, so they cannot determine whether the
+        // current transaction is visible to queries. Return false to be safe.
         guard !decoder.isInTransaction else { return false }
         guard catalog.isMariaDB else {
             return try isCommitted(position) ?? catalog.unfinishedCommits().isEmpty

@@ -119,7 +119,7 @@ final class MySQLCatalog {
     ///   are.
     /// - Timeouts are raised, so that the server does not end a long snapshot or a paused binlog stream.
     /// - Invalid dates are allowed, because a snapshot may have to resume at a row whose key contains an invalid date.
-    /// - The sort buffer is enlarged, because the server refuses to sort unless the buffer can hold 15 sort keys of the
+    /// - The sort buffer is enlarged, because the server rejects a sort unless the buffer can hold 15 sort keys of the
     ///   maximum length.
     private func prepareSession(_ connection: MariaDBConnection) throws {
         let lockSeconds = max(settings[MySQLKeys.lockTimeout].components.seconds, 1)

@@ -66,8 +66,8 @@ final class CapturedTable {
     }
 
     /// Creates a check that the conversion of this table's rows to change events preserves dates, times and decimals.
-    /// The check asks the database for each such value as a number, for example for a date as days since 1970. It then
-    /// compares that number with the value in the change event.
+    /// The check queries the database for each such value as a number, for example for a date as days since 1970. It
+    /// then compares that number with the value in the change event.
     func makeConversionCheck() -> ConversionCheck {
         ConversionCheck(events) {
             columns[$0.index]?.decoder.reference(ofColumn: SQLProduct.postgres.quoted($0.name))

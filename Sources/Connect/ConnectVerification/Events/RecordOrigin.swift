@@ -41,7 +41,7 @@ struct RecordOrigin {
         }
     }
 
-    /// Checks what the record's fields and headers say about the record's origin.
+    /// Checks the information about the record's origin in the record's fields and headers.
     ///
     /// - Returns: Nil if the record names a different connector, database or table. Otherwise, `connector` is true if
     ///   the record names this connector, and `table` is true if the record names this table.

@@ -250,8 +250,8 @@ public struct OfflineHandOver {
     }
 
     /// Moves all stray logs into the `SetAsideStore`, which keeps removed records on disk so that an operator can
-    /// recover them. A log is stray if its replica is not assigned to this broker, but nobody has requested its
-    /// deletion.
+    /// recover them. A log is stray if its replica is not assigned to this broker, but its deletion has not been
+    /// requested.
     ///
     /// The move is necessary because Apache Kafka opens stray logs at startup. If a stray log has a partly written
     /// file, Kafka takes the whole log directory offline.

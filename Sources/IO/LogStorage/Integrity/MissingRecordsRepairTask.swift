@@ -39,7 +39,7 @@ struct MissingRecordsRepairTask: SegmentRewriteTask {
     ///
     /// - Parameter placeholder: The segment that stands in for the missing records in the log.
     /// - Parameter isCompacted: True if this log's compaction may already have processed the missing range. In that
-    ///   case, another replica's batches could bring back deleted keys, so the task refuses to copy them
+    ///   case, another replica's batches could bring back deleted keys, so the task does not copy these batches
     ///   (docs/design/storage.md).
     init(
         _ placeholder: Segment, logStart: Offset, isCompacted: Bool, epochs: LeaderEpochCache,

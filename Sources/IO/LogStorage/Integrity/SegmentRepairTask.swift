@@ -228,7 +228,7 @@ struct SegmentRepairTask: SegmentRewriteTask {
             self.held = nil
             return nil
         }
-        // Check whether corruption has increased the batch's base offset. If the log's manifest file says that this
+        // Check whether corruption has increased the batch's base offset. If the log's manifest file records that this
         // part of the segment has no offset gaps, the batch must start exactly where the previous batch ends.
         let isRaised =
             source.spans.span(at: scanner.position)?.epoch != nil

@@ -44,9 +44,9 @@ extension LogLoader {
     func completeDeletion(below end: Offset, _ files: Set<SegmentFileName>) throws(LogError) {
         let start = files.filter { $0.kind == .log }.map(\.offset).reduce(end, min)
         decideRemoval(of: start..<end, .interruptedDeletion(below: end))
-        // Sync the manifest before removing the files. The manifest already says that these segments are deleted, but
-        // the previous process may have been killed before it synced the manifest. Without the sync, a later startup
-        // could find the old manifest and report the segments as lost.
+        // Sync the manifest before removing the files. The manifest already records that these segments are deleted,
+        // but the previous process may have been killed before it synced the manifest. Without the sync, a later
+        // startup could find the old manifest and report the segments as lost.
         try local.manifest.store(by: .now, claim: { _ in })
         for name in files.filter({ $0.offset < end }).map(\.description).sorted() {
             try removeLeftover(removing: name)

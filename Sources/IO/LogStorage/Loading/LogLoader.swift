@@ -7,7 +7,7 @@ internal import Records
 ///
 /// 1. Read the manifest, and finish interrupted operations.
 /// 2. Examine the segments.
-/// 3. Ask the `RecoveryPlanner` which batches the log keeps. No batch is removed before this step.
+/// 3. Let the `RecoveryPlanner` decide which batches the log keeps. No batch is removed before this step.
 /// 4. Remove the other batches. The `RemovalPolicy` decides which of the removed bytes are saved for an operator.
 /// 5. Restore the offsets, the leader epochs and the producer state.
 ///
@@ -272,8 +272,8 @@ struct LogLoader {
         let (stored, end) = (evidence.manifest, log.active.spans.end)
         log.loss = plan.loss?.merged(with: local.manifest.head.loss) ?? local.manifest.head.loss
         // An offset gap between segments can come from compaction or from a lost segment. Remember such gaps, so that
-        // the broker can later ask another replica whether records are missing. If segment repair is disabled for this
-        // recovery, remember no new gaps and assume that no records are missing.
+        // the broker can later check with another replica whether records are missing. If segment repair is disabled
+        // for this recovery, remember no new gaps and assume that no records are missing.
         let unconfirmed = salvage?.repairsSegments == true ? plan.unconfirmedOffsets : nil
         local.unconfirmedOffsets = local.manifest.head.unconfirmedOffsets ?? unconfirmed
         // The manifest normally records whether the log uses tiered storage. If the manifest is missing, assume that

@@ -24,8 +24,8 @@ extension PartitionLog {
             flushState.directoryChanges += 1
         }
         // For the KRaft metadata log, sync the manifest file at once. The manifest records which batches have been
-        // synced. After a power failure, recovery needs that information to tell the harmless loss of unsynced batches
-        // from corruption.
+        // synced. After a power failure, recovery needs that information to distinguish the harmless loss of unsynced
+        // batches from corruption.
         try local.storeManifest(by: partition == .metadata ? .now : .nextFlush)
         state = .present(hasMetadata: true)
     }

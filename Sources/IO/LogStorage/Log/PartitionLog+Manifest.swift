@@ -259,7 +259,7 @@ extension PartitionLog {
     }
 
     /// Stores the log's manifest file, if necessary, before the log rolls to a new segment at `base`. The manifest lets
-    /// recovery tell whether an offset gap before the new segment is valid or means that batches were lost.
+    /// recovery determine whether an offset gap before the new segment is valid or means that batches were lost.
     ///
     /// Most rolls need no disk I/O here. The method blocks on disk I/O if, for example, the roll leaves an offset gap
     /// or the log has never been flushed.

@@ -2,7 +2,7 @@ public import Model
 
 /// The methods that resolve unexplained offset gaps (docs/design/storage.md).
 ///
-/// A log that was opened without its manifest file cannot tell whether a gap comes from compaction or from a lost
+/// A log that was opened without its manifest file cannot determine whether a gap comes from compaction or from a lost
 /// segment. The caller must check whether another replica has records in the gap. If so, the caller calls
 /// `markMissing`. If no gap has lost records, the caller calls `confirmGaps`.
 extension PartitionLog {

@@ -166,7 +166,7 @@ final class LocalLog {
         let removed = segments[segmentIndex(for: span.end.segment)...]
         manifest.edit { head in
             head.generation += 1
-            // Tell recovery to accept all offset gaps below the old log end offset. The truncation first removes
+            // Make recovery accept all offset gaps below the old log end offset. The truncation first removes
             // batches from the manifest (the file that lists the log's batches), and then from disk. After a crash
             // between these steps, the batches are still on disk, but the manifest no longer shows that the gaps
             // between them are valid. Without `unlistedEnd`, recovery could mistake these gaps for lost records.

@@ -14,8 +14,8 @@ extension ManifestHead {
     }
 
     /// Throws if the manifest file of the log in `directory` has a valid checksum but an unknown format version. Such a
-    /// file may say that the log has lost records. If log recovery replaced the file, the broker would no longer know
-    /// about that loss.
+    /// file may record that the log has lost records. If log recovery replaced the file, the broker would no longer
+    /// know about that loss.
     static func rejectUnknownVersion(in directory: String, on fileSystem: any FileSystem)
         throws(LogError)
     {

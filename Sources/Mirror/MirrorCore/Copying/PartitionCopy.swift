@@ -196,7 +196,7 @@ package struct PartitionCopy {
     ///
     /// - Moves the committed and aborted transactions to `endedTransactions`.
     /// - Adds to `inputTopics` the topics that each producer consumes, according to its transactional offset commits.
-    /// - Tells `tracker` to update its consumer group offsets with the offset commits that it has buffered.
+    /// - Makes `tracker` update its consumer group offsets with the offset commits that it has buffered.
     private mutating func collectEndedTransactions() {
         for transaction in tracker.transactions {
             if transaction.markerOffset != nil { endedTransactions.append(transaction) }

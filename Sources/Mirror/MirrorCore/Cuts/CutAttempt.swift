@@ -100,9 +100,9 @@ package struct CutAttempt {
                 highWatermarks: highWatermarks))
     }
 
-    /// Returns true if the mirror must ask all source brokers whether its cached list of partitions and leaders is
-    /// still correct. With an outdated list, the mirror could miss a transaction's writes to a new partition. The
-    /// mirror performs this check after it has read the high watermarks.
+    /// Returns true if the mirror must query all source brokers to check whether its cached list of partitions and
+    /// leaders is still correct. With an outdated list, the mirror could miss a transaction's writes to a new
+    /// partition. The mirror performs this check after it has read the high watermarks.
     ///
     /// The check is needed in these cases:
     /// - The list has not been checked yet, or the last check is no longer valid.

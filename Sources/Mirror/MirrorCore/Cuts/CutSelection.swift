@@ -26,7 +26,7 @@ package struct CutSelection {
         /// high watermarks must be read again first.
         case undecided(TopicPartition, ProducerID)
         /// The mirror does not know which transactional producers have written to this partition. So the mirror cannot
-        /// tell whether a transaction that it has seen elsewhere also has records in this partition.
+        /// determine whether a transaction that it has seen elsewhere also has records in this partition.
         case unknownProducers(TopicPartition)
         /// The mirror is not copying this topic, for example because of an error. A transaction can span this topic and
         /// other topics, so the mirror also stops advancing the failover offsets of those other topics. (A failover
@@ -142,8 +142,8 @@ package struct CutSelection {
         }
         for copy in progress.values { connected.merge(copy.inputTopics) { $0.union($1) } }
         // A transaction also involves the topics for which it commits consumer group offsets. If the mirror has fetched
-        // the group offsets from the group coordinators, it cannot tell which producer has committed them. To be safe,
-        // assume that every producer uses every topic that has committed group offsets.
+        // the group offsets from the group coordinators, it cannot determine which producer has committed them. To be
+        // safe, assume that every producer uses every topic that has committed group offsets.
         if case .fetched(let offsets) = newest.groupOffsets {
             let inputs = Set(offsets.keys.map(\.partition.topic))
             connected = connected.mapValues { $0.union(inputs) }

@@ -74,8 +74,8 @@ package struct PipelinedReadings {
     /// Returns the responses to the high watermark requests, in the order in which the source cluster executed the
     /// requests. A response is omitted if its place in that order is uncertain.
     ///
-    /// Between two high watermark requests, the mirror can ask the transaction coordinators which producers have no
-    /// pending commit or abort marker. The result lists these producers together with the later of the two high
+    /// Between two high watermark requests, the mirror can query the transaction coordinators for the producers that
+    /// have no pending commit or abort marker. The result lists these producers together with the later of the two high
     /// watermark responses.
     package func orderedReadings(shortestRoundTrip: Duration)
         -> [(

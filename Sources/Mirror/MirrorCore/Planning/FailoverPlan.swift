@@ -9,9 +9,9 @@ package import Model
 /// A topic without transactions keeps all copied records. A topic with transactions is truncated to its failover cut,
 /// which is a set of end offsets that splits no transaction, unless the operator chooses to keep all copied records.
 package struct FailoverPlan {
-    /// A limit on the records that a failover removes without asking the operator. To avoid splitting a transaction, a
-    /// failover removes the newest copied records from the logs. If a topic's removed records were written over a
-    /// longer period than this limit, the operator must choose `--exact` or `--keep-copied`.
+    /// A limit on the records that a failover removes without the operator's confirmation. To avoid splitting a
+    /// transaction, a failover removes the newest copied records from the logs. If a topic's removed records were
+    /// written over a longer period than this limit, the operator must choose `--exact` or `--keep-copied`.
     static let discardedPeriodMax = Duration.seconds(5)
     /// The maximum number of topics in the failover's summary, and the maximum number of partitions that the summary
     /// lists for one producer.
@@ -256,7 +256,7 @@ package struct FailoverPlan {
             """
     }
 
-    /// The lines of text that tell the operator what the failover does. By default, a failover truncates the mirrored
+    /// The lines of text that show the operator what the failover does. By default, a failover truncates the mirrored
     /// logs and saves the removed records separately, and the lines describe these records. With `--keep-copied`, the
     /// failover keeps the mirrored records in the logs, and the lines list the transactions that may be incomplete.
     package var summary: [String] {

@@ -215,8 +215,8 @@ private struct AclScope: OptionSet {
     static let unmirrored = AclScope(rawValue: 4)
 }
 
-/// A lookup table that tells whether an ACL concerns mirrored topics, topics that have failed over, or topics outside
-/// the mirror.
+/// A lookup table that indicates whether an ACL concerns mirrored topics, topics that have failed over, or topics
+/// outside the mirror.
 ///
 /// A topic ACL concerns the topics that match its resource pattern. Other ACLs, such as group ACLs, name no topic. Such
 /// an ACL concerns the topics for which its principal has topic ACLs in this cluster.

@@ -96,7 +96,7 @@ extension MirrorPlanner {
                 + "--describe shows the cause. Correct the cause, or exclude the topic.")
     }
 
-    /// Returns instructions that tell the operator how to make the source cluster's topics writable again. The operator
+    /// Returns instructions that show the operator how to make the source cluster's topics writable again. The operator
     /// needs these instructions if a planned failover (`--switch`) is cancelled while the mirror cannot reach the
     /// source cluster.
     ///

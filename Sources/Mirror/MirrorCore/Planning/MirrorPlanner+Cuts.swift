@@ -124,7 +124,7 @@ extension MirrorPlanner {
             })
     }
 
-    /// Returns a message that tells the operator why `topic` blocks the mirror's failover offsets. These are the
+    /// Returns a message that explains to the operator why `topic` blocks the mirror's failover offsets. These are the
     /// offsets at which a failover would truncate the logs.
     ///
     /// `topic` takes part in transactions, but is not being copied. If the mirror advanced the failover offsets of the

@@ -25,7 +25,7 @@ final class CutSearch {
     }
 
     /// The delay before this search repeats a query. The search repeatedly reads the source cluster's high watermarks,
-    /// and repeatedly asks the destination's partition leaders how far they have copied.
+    /// and repeatedly queries the destination's partition leaders to check how far they have copied.
     private static let pause = Duration.milliseconds(20)
     /// How long the mirror keeps searching for failover offsets, which are the offsets at which a failover would
     /// truncate the logs. The search first takes a snapshot of the source cluster's offsets (a `CutAttempt`). It may
@@ -155,7 +155,7 @@ final class CutSearch {
             }
             sourceFailure = sourceFailure ?? failure
             // `attempt` needs a fixed number of high watermark responses. It may have fewer, because `orderedReadings`
-            // drops a response if it cannot tell in which order the source brokers executed the requests. Get the
+            // drops a response if it cannot determine in which order the source brokers executed the requests. Get the
             // missing responses now, one request at a time.
             continueReadings(of: attempt)
         }
@@ -192,7 +192,7 @@ final class CutSearch {
         }
     }
 
-    /// Verifies that the source cluster's partitions and leaders still match the cached metadata, by asking every
+    /// Verifies that the source cluster's partitions and leaders still match the cached metadata, by querying every
     /// source broker. Then finishes `attempt`.
     ///
     /// The high watermarks in `attempt` were requested with the cached metadata. A match proves that they came from the

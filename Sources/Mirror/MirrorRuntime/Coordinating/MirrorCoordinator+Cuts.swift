@@ -185,7 +185,7 @@ extension MirrorCoordinator {
 
     /// Makes the source cluster's topics read-only for a planned failover.
     ///
-    /// The method first asks every source broker for the topics' configs. If any broker reports a topic as writable,
+    /// The method first queries every source broker for the topics' configs. If any broker reports a topic as writable,
     /// the method changes that topic's configs to block writes.
     ///
     /// - Parameter then: Receives true if every source broker already reported all topics as read-only.

@@ -29,9 +29,9 @@ struct LogDirsQuery: Sendable {
 
     /// Sends the query, and returns the broker's response. Returns nil if the broker does not support the query.
     ///
-    /// - Parameter isComplete: A closure that tells whether a response has all values. A response can lack values that
-    ///   the broker is still loading. As long as the closure returns false, this method repeats the query, for up to
-    ///   about two seconds.
+    /// - Parameter isComplete: A closure that returns true if a response has all values. A response can lack values
+    ///   that the broker is still loading. As long as the closure returns false, this method repeats the query, for up
+    ///   to about two seconds.
     func send(
         to destination: RequestDestination, using admin: Admin,
         until isComplete: (JSONValue) -> Bool

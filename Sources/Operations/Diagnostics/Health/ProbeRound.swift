@@ -120,8 +120,9 @@ package struct ProbeRound: Sendable {
     /// Returns the result of the DescribeQuorum request to the server `source`.
     ///
     /// A standby controller rejects DescribeQuorum even if the quorum is healthy. So if `source` is a controller that
-    /// knows an active controller, its error says little about the quorum. In that case, the method looks for a server
-    /// whose request has timed out. If there is such a server, the method returns that timeout error instead.
+    /// knows an active controller, its error gives little information about the quorum. In that case, the method looks
+    /// for a server whose request has timed out. If there is such a server, the method returns that timeout error
+    /// instead.
     private func quorumResult(of source: (address: ServerAddress, cluster: ClusterDescription))
         -> Result<QuorumDescription, ClientError>
     {

@@ -9,8 +9,8 @@ extension RaftDriver {
     /// immediately receive false.
     private static let confirmationWaitersMax = 10_000
     /// The age at which the voters' last confirmation of this node's leadership is due for renewal. If
-    /// `confirmLeadership` finds an older confirmation, it asks the voters for a new confirmation. The renewal starts
-    /// early, while callers can still use the old confirmation, so that they do not have to wait for the voters.
+    /// `confirmLeadership` finds an older confirmation, it requests a new confirmation from the voters. The renewal
+    /// starts early, while callers can still use the old confirmation, so that they do not have to wait for the voters.
     static let confirmationRenewalAge = Duration.milliseconds(150)
 
     struct ConfirmationWaiter {

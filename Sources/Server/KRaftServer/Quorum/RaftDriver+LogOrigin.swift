@@ -10,7 +10,7 @@ internal import ServerCore
 /// (docs/design/quorum.md).
 ///
 /// If all voters are reformatted, the new quorum reuses the offsets and epochs of the earlier quorum. Raft compares
-/// only offsets and epochs, so it cannot tell the two logs apart.
+/// only offsets and epochs, so it cannot distinguish the two logs.
 ///
 /// Each log is therefore identified by its *origin*: the checksum of its first batch. That batch contains the time of
 /// the first election. Once the batch is committed, a replica sends the origin with each Fetch request. A leader with a

@@ -141,7 +141,8 @@ package final class RaftDriver {
     /// Passes an event to the Raft state machine with priority. The driver processes this event before the other queued
     /// events, and before the remaining I/O operations (effects) that Raft has requested.
     ///
-    /// The driver uses this method to tell Raft the result of an I/O operation, such as an append to the metadata log.
+    /// The driver uses this method to notify Raft of the result of an I/O operation, such as an append to the metadata
+    /// log.
     func handleFirst(_ event: @escaping Event) {
         urgent.append(event)
         run()

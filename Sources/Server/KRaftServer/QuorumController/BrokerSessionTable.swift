@@ -4,8 +4,8 @@ private import Synchronization
 
 /// A cache of the controller's latest heartbeat response to each unfenced broker (decision 0510). Thread-safe.
 ///
-/// While the controller is busy, the Raft event loop answers a broker's heartbeat by repeating the cached response. The
-/// heartbeat also stays in the controller's queue, and the controller handles it later.
+/// While the controller is busy, the Raft event loop responds to a broker's heartbeat by repeating the cached response.
+/// The heartbeat also stays in the controller's queue, and the controller handles it later.
 ///
 /// Every response renews the broker's lease, which is the period in which the broker may assume that it still leads its
 /// partitions. The controller must not fence a broker before that lease has expired. Two rules ensure this:
@@ -16,13 +16,14 @@ private import Synchronization
 ///   loop does not use the broker's cached response.
 package final class BrokerSessionTable: Sendable {
     /// The latest heartbeat response that the controller has sent to an unfenced broker. If the controller is too busy
-    /// to answer a later heartbeat of that broker, the event loop that runs Raft may send this response again.
+    /// to respond to a later heartbeat of that broker, the event loop that runs Raft may send this response again.
     package struct Grant: Equatable, Sendable {
         package let term: Term
         package let reply: BrokerHeartbeatReply
         /// The last committed offset of the metadata log at the time when the controller stored `reply` in this table.
         package let committedOffset: Offset
-        /// The offline log directories that the broker listed in the heartbeat request that `reply` answers.
+        /// The offline log directories that the broker listed in the heartbeat request to which `reply` is the
+        /// response.
         let offlineDirectories: [DirectoryID]
     }
 
@@ -48,10 +49,10 @@ package final class BrokerSessionTable: Sendable {
 
     private struct Session: Equatable {
         /// The controller's latest heartbeat response to this broker. While the controller is busy, the event loop that
-        /// runs Raft can answer the broker's heartbeats by repeating this response.
+        /// runs Raft can respond to the broker's heartbeats by repeating this response.
         ///
-        /// The value is nil until the controller has told the broker that it is unfenced. It becomes nil again when the
-        /// controller decides to fence the broker or to replace the broker's registration.
+        /// The value is nil until the controller has notified the broker that it is unfenced. It becomes nil again when
+        /// the controller decides to fence the broker or to replace the broker's registration.
         var grant: Grant?
         var queuedCount = 0
         /// The number of this broker's queued heartbeats that request a state change, such as fencing or a shutdown.
@@ -62,7 +63,7 @@ package final class BrokerSessionTable: Sendable {
     ///
     /// - A heartbeat from the broker is waiting in the controller's queue.
     /// - The entry caches the controller's response to the broker's previous heartbeat (`grant`). While the controller
-    ///   is busy, the Raft event loop answers new heartbeats with this cached response.
+    ///   is busy, the Raft event loop replies to new heartbeats with this cached response.
     private let sessions = Mutex<[Key: Session]>([:])
 
     /// Records that a heartbeat has arrived and is queued for the controller. The caller must then pass the result to
@@ -86,14 +87,14 @@ package final class BrokerSessionTable: Sendable {
         }
     }
 
-    /// Returns the response that the controller sent to the broker's previous heartbeat. The caller can answer
+    /// Returns the response that the controller sent to the broker's previous heartbeat. The caller can reply to
     /// `heartbeat` with the same response, without waiting for the controller.
     ///
-    /// Returns nil if only the controller can answer `heartbeat`. This happens in two cases:
+    /// Returns nil if only the controller can respond to `heartbeat`. This happens in two cases:
     ///
     /// - No previous response is stored.
-    /// - This heartbeat, or another queued heartbeat of the broker, asks the controller to act, for example to fence
-    ///   the broker.
+    /// - This heartbeat, or another queued heartbeat of the broker, requests an action from the controller, for example
+    ///   fencing the broker.
     package func grant(for heartbeat: QueuedHeartbeat) -> Grant? {
         update(Key(heartbeat.request)) { session in
             heartbeat.requestsChange || session.changeCount > 0 ? nil : session.grant
@@ -110,7 +111,8 @@ package final class BrokerSessionTable: Sendable {
     /// Removes the sessions of the brokers for which `isEnding` returns true.
     ///
     /// A session stores the controller's response to a broker's heartbeat. While the controller is busy, the Raft event
-    /// loop uses that response to answer the broker's later heartbeats. Removing the session stops these answers.
+    /// loop repeats that response for the broker's later heartbeats. Removing the session stops these repeated
+    /// responses.
     ///
     /// - Returns: False if a heartbeat from any of these brokers is still waiting in the controller's queue. In that
     ///   case, no session is removed.

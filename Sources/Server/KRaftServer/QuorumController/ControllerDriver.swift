@@ -345,10 +345,10 @@ extension ControllerDriver {
         let (request, pendingBefore) = (heartbeat.request, controller.lastPendingOffset)
         let reply: BrokerHeartbeatReply
         do throws(ControllerError) {
-            // Always extend the broker's session, even if the controller is overloaded. The Raft thread answers
-            // heartbeats while the controller is busy, so it may already have answered this heartbeat. That answer
-            // allows the broker to keep leading its partitions for a certain time, and the session must not expire
-            // within that time.
+            // Always extend the broker's session, even if the controller is overloaded. The Raft thread responds to
+            // heartbeats while the controller is busy, so it may already have responded to this heartbeat. That
+            // response allows the broker to keep leading its partitions for a certain time, and the session must not
+            // expire within that time.
             reply = try perform { controller, _ throws(ControllerError) in
                 try controller.heartbeat(request, now: loop.clock)
             }

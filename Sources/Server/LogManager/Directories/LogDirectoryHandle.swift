@@ -222,7 +222,7 @@ package final class LogDirectoryHandle: Sendable {
     /// through this method. The method can be called on any thread. Only the first call has an effect.
     ///
     /// - Parameter shard: The event loop that handles the failure. Any of the broker's shards (the event loops that own
-    ///   partitions) can do this. The shard reports the failure to the controller, and tells every shard to take its
+    ///   partitions) can do this. The shard reports the failure to the controller, and makes every shard take its
     ///   replicas in this directory offline.
     package func fail(
         _ cause: LogError, in partition: TopicPartition? = nil, log: Log,

@@ -6,12 +6,12 @@ internal import Synchronization
 /// Schedules the background flushes of one log directory (decision 0509). All event loops share the scheduler and its
 /// `WriteBackQueue`.
 ///
-/// When a log is due for a flush, the scheduler asks the `LogWriteBack` on the log's event loop to flush the log. Until
-/// the flush has succeeded, the directory's journal must keep its copies of the log's batches. The scheduler tells the
-/// journal which data to keep and which data to discard.
+/// When a log is due for a flush, the scheduler calls the `LogWriteBack` on the log's event loop to flush the log.
+/// Until the flush has succeeded, the directory's journal must keep its copies of the log's batches. The scheduler
+/// reports to the journal which data to keep and which data to discard.
 ///
-/// The scheduler holds its lock while it calls the journal. Without the lock, one thread could tell the journal to
-/// discard data just after another thread has told the journal to keep that data. The journal never calls the
+/// The scheduler holds its lock while it calls the journal. Without the lock, one thread could instruct the journal to
+/// discard data just after another thread has instructed the journal to keep that data. The journal never calls the
 /// scheduler.
 final class WriteBackScheduler: Sendable {
     struct EntryID: Hashable, Sendable {

@@ -9,7 +9,7 @@ internal import Telemetry
 /// `NodeHealth`, for the health checks, the metrics and DescribeLogDirs.
 ///
 /// Once the logs are open, the monitor also acts on the results:
-/// - If a directory is low on bytes or inodes, the monitor asks the shards to delete expired segments.
+/// - If a directory is low on bytes or inodes, the monitor requests that the shards delete expired segments.
 /// - If a full directory has space again, the monitor lets that directory accept writes again.
 ///
 /// The monitor's timer runs on the metadata event loop. Each measurement runs on the directory's background thread, so

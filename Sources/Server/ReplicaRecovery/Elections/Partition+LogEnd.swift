@@ -9,8 +9,8 @@ internal import ServerCore
 /// Reports a replica's log end offset and leader epochs to the controller, which compares the reports of all replicas
 /// to elect a leader (decision 0138).
 extension Partition {
-    /// Returns this replica's log end offset, high watermark and latest leader epochs, which the controller has asked
-    /// for in `request`.
+    /// Returns this replica's log end offset, high watermark and latest leader epochs, which the controller has
+    /// requested in `request`.
     ///
     /// Returns nil if the replica cannot report these values yet. In that case, the controller repeats its request in
     /// the next heartbeat response.

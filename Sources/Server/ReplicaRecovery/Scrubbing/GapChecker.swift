@@ -9,12 +9,13 @@ internal import ServerCore
 internal import Telemetry
 
 /// Checks whether the offset gaps in a log come from compaction or from lost segment files (docs/design/storage.md).
-/// Normally, the log's manifest file answers this question, because it lists the segments. The check is needed if the
-/// log was recovered without that file.
+/// Normally, the log's manifest file shows the cause of a gap, because the file lists the segments. The check is needed
+/// if the log was recovered without that file.
 ///
-/// The checker fetches the offsets of each gap from other replicas. A follower asks the leader, and a leader asks all
-/// other replicas. `GapComparison` decides whether the local log should have the fetched records. If it should, the
-/// checker marks the records as missing, and the log scrubber repairs the log. Otherwise, the gap is harmless.
+/// The checker fetches the offsets of each gap from other replicas. A follower fetches from the leader, and a leader
+/// fetches from all other replicas. `GapComparison` decides whether the local log should have the fetched records. If
+/// it should, the checker marks the records as missing, and the log scrubber repairs the log. Otherwise, the gap is
+/// harmless.
 ///
 /// The checker handles one partition at a time. It is confined to the shard's event loop.
 final class GapChecker {

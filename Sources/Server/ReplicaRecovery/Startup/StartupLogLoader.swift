@@ -149,8 +149,8 @@ package final class StartupLogLoader: Sendable {
         let file = RegistrationFile(in: open.handle.path, on: node.world.fileSystem)
         // Trust the clean shutdown marker only if the registration file contains no broker epoch. A running broker
         // keeps its epoch in that file, and a clean shutdown removes the epoch. If the epoch is still there, someone
-        // may have copied a running broker's files into this directory after the shutdown. The marker says nothing
-        // about the state of such files.
+        // may have copied a running broker's files into this directory after the shutdown. The marker guarantees
+        // nothing about the state of such files.
         if file.read() == nil { state.withLock { _ = $0.cleanDirectories.insert(open.handle.id) } }
         do throws(FileError) {
             try file.replace(

@@ -18,7 +18,7 @@ internal import Telemetry
 /// to the future log. The partition accepts no appends while the driver copies the last chunk and swaps the two logs.
 /// During that time, producers wait and fetchers retry.
 ///
-/// If the target directory fills up, the driver deletes the future log to make room for other writes.
+/// If the target directory fills up, the driver deletes the future log to free space for other writes.
 ///
 /// The partition's `ReplicaLifecycle` holds the state of the move or rebuild. Confined to the partition's event loop.
 package final class FutureReplica {

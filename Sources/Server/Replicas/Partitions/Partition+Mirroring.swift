@@ -191,8 +191,8 @@ extension Partition {
 
     /// Returns true if this replica may have fetched from a leader that had already compacted its log past `offset`.
     ///
-    /// A Fetch response does not say how far the leader has compacted, so this method looks for signs of compaction in
-    /// the local log. The result is true in either of these cases:
+    /// A Fetch response does not report how far the leader has compacted, so this method looks for signs of compaction
+    /// in the local log. The result is true in either of these cases:
     ///
     /// - The log is known to be compacted at or above `offset`, for example because it has an offset gap there.
     /// - The topic is compacted, the replica has fetched batches with an offset gap, and the log has data records at or

@@ -31,7 +31,7 @@ extension Partition {
     /// the fsyncs have finished.
     ///
     /// `truncate` is not called if an fsync fails, or if the replica's state changes during the fsyncs. The follower
-    /// tries again when the leader's next response asks for the truncation.
+    /// tries again when the leader's next response requires the truncation.
     func prepareTruncation(to offset: Offset, then truncate: @escaping () throws(LogError) -> Void)
         throws(LogError)
     {

@@ -201,7 +201,7 @@ extension Partition {
         lowerCheckpointsToLogEnd()
     }
 
-    /// Removes the note in the log's manifest file that says that the log may have lost records. Log recovery writes
+    /// Removes the note in the log's manifest file that records that the log may have lost records. Log recovery writes
     /// this note. Call this method once the replica is the leader or has caught up with its leader.
     func clearLoss() {
         guard log.loss != nil else { return }

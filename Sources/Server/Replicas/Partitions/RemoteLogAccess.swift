@@ -76,7 +76,7 @@ package struct RemoteReadRequest: Sendable {
     /// records.
     ///
     /// If the cache of remote records is nearly full, a download may evict records that no consumer has read yet. The
-    /// broker allows such a download only after the request has waited. The wait gives the request a chance to get
+    /// broker allows such a download only after the request has waited. The wait gives the request time to get
     /// records from its other partitions instead.
     package var hasWaited = true
 

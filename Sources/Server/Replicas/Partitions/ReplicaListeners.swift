@@ -29,7 +29,7 @@ package protocol FollowerListener: AnyObject {
 package protocol CorruptionListener: AnyObject {
     /// Called when a read has found corrupt data in `range`.
     func reportCorruption(in key: PartitionKey, _ range: Range<Offset>)
-    /// Tells the listener to start repairing the missing or corrupt offset ranges of the log, if the log has any.
+    /// Requests that the listener start repairing the missing or corrupt offset ranges of the log, if the log has any.
     func watchDamagedRanges(of key: PartitionKey)
     /// Called after a corrupt range has been marked as unrepaired.
     func watchCorruptRanges(of key: PartitionKey)
@@ -37,9 +37,9 @@ package protocol CorruptionListener: AnyObject {
     func corruptionRepaired(in key: PartitionKey)
     /// Called after the whole log has been replaced.
     func logReplaced(_ key: PartitionKey)
-    /// Tells the listener to end any attempt to move the partition's leadership away from this replica. A leader makes
-    /// such an attempt when its log is corrupt. This method is called when the replica stops being the leader, or when
-    /// the controller rejects a partition change that the replica has requested.
+    /// Requests that the listener end any attempt to move the partition's leadership away from this replica. A leader
+    /// makes such an attempt when its log is corrupt. This method is called when the replica stops being the leader, or
+    /// when the controller rejects a partition change that the replica has requested.
     func endLeadershipTransfer(of key: PartitionKey)
 }
 

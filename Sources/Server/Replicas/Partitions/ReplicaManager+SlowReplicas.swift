@@ -128,9 +128,9 @@ extension ReplicaManager {
         context.node.slowReplicas.record { detector in
             detector.record(samples, isSynced: partition.settings.flushBeforeAck)
             guard let own = context.location(of: context.nodeID, in: state) else { return }
-            // Tell the slow replica detector which log directory holds this broker's replica. If that replica is slow,
-            // the detector reports the directory's disk as the cause. This broker is the leader, so the latency of its
-            // replica depends only on disk syncs and not on the network.
+            // Report to the slow replica detector which log directory holds this broker's replica. If that replica is
+            // slow, the detector reports the directory's disk as the cause. This broker is the leader, so the latency
+            // of its replica depends only on disk syncs and not on the network.
             detector.slowSyncReported(at: own, path: partition.directory.path)
         }
     }

@@ -48,8 +48,8 @@ package final class ReplicaReader {
     /// The purpose of a fetch, which determines the optional fields of the request.
     package enum Purpose {
         case records
-        /// The fetch asks the leader to check whether this replica's log has diverged from the leader's log (KIP-595).
-        /// `lastEpoch` is the last leader epoch in this replica's log.
+        /// The fetch requests that the leader check whether this replica's log has diverged from the leader's log
+        /// (KIP-595). `lastEpoch` is the last leader epoch in this replica's log.
         case comparison(lastEpoch: LeaderEpoch)
         /// The fetch reads records in order to rebuild the local log from the leader.
         case replacement(LogCopyField)

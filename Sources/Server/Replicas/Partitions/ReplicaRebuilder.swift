@@ -58,7 +58,7 @@ final class ReplicaRebuilder {
     // MARK: Following the leader
 
     /// Returns true if the replica fetcher is allowed to fetch this partition while the follower rebuilds its log. If
-    /// the result is false, the fetcher must wait until the rebuilder tells it to resume.
+    /// the result is false, the fetcher must wait until the rebuilder signals the fetcher to resume.
     func admitFetch() -> Bool {
         // Try to start the rebuild before calling `state.admitFetch`, so that `state` knows whether the rebuild can
         // run. If the rebuild cannot run, for example because the disk is full, `state` must not pause the follower's
@@ -210,7 +210,7 @@ final class ReplicaRebuilder {
             fetch(from: offset, .replacement(copy)) { $0.handleRecords($1, for: future) }
         case .waitForLog: future.scheduleStep(after: Self.pollInterval)
         case .releaseLeader:
-            // Tell the leader that this follower has finished copying the leader's log. The leader has paused the
+            // Notify the leader that this follower has finished copying the leader's log. The leader has paused the
             // removal of tombstones during the copy, and can now resume it. The signal is a fetch at `copy.end`, the
             // end of the copied range. Ignore the result: if the fetch fails, the leader resumes after a timeout.
             fetch(from: copy.end, .replacement(copy)) { _, _ in future.scheduleStep(after: .zero) }

@@ -178,7 +178,7 @@ package enum OffsetLookup {
             lookupResult.error = replicaManager.missingPartitionResult(of: key).error
             return lookupResult
         }
-        // Only the leader may answer a ListOffsets request from another replica. By default, `validateEpochAndRole`
+        // Only the leader may serve a ListOffsets request from another replica. By default, `validateEpochAndRole`
         // also lets a follower serve another replica, because a leader fetches from its followers to repair its log.
         // Passing nil instead of the request's sender makes that method require the leader role.
         let rejection = partition.validateEpochAndRole(

@@ -24,8 +24,8 @@ extension ReplicaFetcher {
             Int32(clamping: node.memory.replicaFetchBytes / fetcherCount))
     }
 
-    /// The report that tells the leader that this follower's disk is slow, or nil if the disk is healthy. A disk sync
-    /// counts as slow if it takes at least half of `replica.slow.threshold.ms`.
+    /// The report that notifies the leader that this follower's disk is slow, or nil if the disk is healthy. A disk
+    /// sync counts as slow if it takes at least half of `replica.slow.threshold.ms`.
     private var slowDiskReport: SlowDiskReport? {
         let monitor = context.node.slowReplicas
         guard let threshold = monitor.threshold else { return nil }
@@ -43,8 +43,8 @@ extension ReplicaFetcher {
             confirmation: own.map { .init(latency: $0.latency, reference: $0.reference) })
     }
 
-    /// A report that tells the broker `leader` how fast healthy replicas are. The fetcher adds the report to its Fetch
-    /// requests. The value is nil unless the local broker has found `leader` to be slow.
+    /// A report that notifies the broker `leader` of the latency of healthy replicas. The fetcher adds the report to
+    /// its Fetch requests. The value is nil unless the local broker has found `leader` to be slow.
     ///
     /// For example, the local broker A fetches from broker B. For other partitions, A is the leader and B is a
     /// follower. If B is a slow follower there, A sends B the latency of A's healthy followers. B can then compare its

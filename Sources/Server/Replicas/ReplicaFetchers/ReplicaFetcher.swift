@@ -170,7 +170,7 @@ final class ReplicaFetcher {
         }
     }
 
-    /// Tells the leader that a log directory of this follower has stalled. The leader then removes the follower's
+    /// Notifies the leader that a log directory of this follower has stalled. The leader then removes the follower's
     /// lagging replicas from their ISRs at once.
     ///
     /// The report is a Fetch request with a `MaxBytes` of 1, like the report of a full disk

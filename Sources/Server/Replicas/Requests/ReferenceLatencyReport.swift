@@ -4,7 +4,7 @@ internal import Replication
 package import ServerCore
 package import Wire
 
-/// A tagged field of the Fetch request that tells a slow broker how fast healthy replicas are
+/// A tagged field of the Fetch request that reports the latency of healthy replicas to a slow broker
 /// (docs/design/replication.md). Apache Kafka ignores the field.
 ///
 /// For example, broker A measures the latency of its followers, and finds that broker B is slow. A also fetches from B,

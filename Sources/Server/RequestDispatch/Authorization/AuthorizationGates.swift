@@ -63,7 +63,7 @@ extension AuthorizationGate {
             AlterPartitionReassignmentsRequest.self, .alter, \.errorCode, \.errorMessage),
         .listPartitionReassignments: .cluster(
             ListPartitionReassignmentsRequest.self, .describe, \.errorCode, \.errorMessage),
-        // A broker asks a controller for health data by sending DescribeQuorum with a tagged field. Such a request
+        // A broker requests health data from a controller by sending DescribeQuorum with a tagged field. Such a request
         // requires ClusterAction instead of Describe, so that brokers need no permission besides ClusterAction.
         .describeQuorum: .checking(DescribeQuorumRequest.self) { request, _, access in
             let isRelayed = request.unknownTaggedFields.contains { $0.tag == NodeHealthData.tag }

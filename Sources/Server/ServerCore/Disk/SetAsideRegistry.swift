@@ -136,7 +136,7 @@ public final class SetAsideRegistry: Sendable {
     ///
     /// The labels are:
     ///
-    /// - A `SetAsideImpact` value, for entries of the set-aside store. The value says whether the records were
+    /// - A `SetAsideImpact` value, for entries of the set-aside store. The value indicates whether the records were
     ///   committed. The oldest entries come first.
     /// - `missing` or `corrupt`, for damaged records that have not been repaired.
     /// - `unconfirmed`, for a special line that describes no records. It means that this broker deletes no data until

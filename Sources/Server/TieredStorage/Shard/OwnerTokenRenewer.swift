@@ -17,8 +17,8 @@ internal import Telemetry
 /// the original cluster out of the bucket. To prevent this, the bucket stores a list of the original cluster's brokers:
 ///
 /// - A broker on the list renews the token, and adds the other brokers of its cluster to the list.
-/// - A broker that is not on the list cannot renew the token. It can only write a request to the bucket, asking to
-///   become the owner of the prefix. If any broker on the list is running, that broker rejects the request.
+/// - A broker that is not on the list cannot renew the token. It can only write to the bucket a request for ownership
+///   of the prefix. If any broker on the list is running, that broker rejects the request.
 final class OwnerTokenRenewer {
     /// A new random token with which the cluster proves that it owns its key prefix in the bucket. The token has been
     /// added to the cluster metadata, but has not been written to the bucket yet.

@@ -87,8 +87,8 @@ extension TieredPartition {
         }
     }
 
-    /// Tells `downloads` how many bytes the consumer has already read from this partition's remote segments. The more
-    /// the consumer has read, the more bytes a fetch is allowed to download from tiered storage in advance.
+    /// Reports to `downloads` how many bytes the consumer has already read from this partition's remote segments. The
+    /// more the consumer has read, the more bytes a fetch is allowed to download from tiered storage in advance.
     ///
     /// - Parameter offset: The offset at which the partition's next read starts.
     private func addReader(at offset: Offset, to downloads: FetchDownloads) {
@@ -267,7 +267,7 @@ extension TieredPartition {
     /// the fetch continues no earlier read, for example because the consumer is new or has called `seek`.
     ///
     /// A fetch usually continues at the end of an earlier read. It can also continue in the middle of the latest read
-    /// (`latestRead`), if the previous fetch response had no room for all batches of that read.
+    /// (`latestRead`), if the previous fetch response did not have space for all batches of that read.
     private func knownCursor(for offset: Offset) -> SegmentCursor? {
         if let known = cursors[offset] { return known }
         guard let latestRead, latestRead.offsets.contains(offset),

@@ -240,7 +240,7 @@ struct CachedSegment {
         if let records = source(at: start)?.records, records.positions.lowerBound < start {
             cache.keepEnd(of: records, in: metadata.id, from: start, now: loop.now)
         }
-        // The cache has no room for the chunks, so the Fetch request must retry the read. Allow the first retry at
+        // The cache has no space for the chunks, so the Fetch request must retry the read. Allow the first retry at
         // once, because a backoff could outlast the request's `fetch.max.wait.ms`. Only the later retries use the
         // backoff.
         throw .throttled(until: hasWaited ? loop.now + Self.fullCacheBackoff : loop.now)

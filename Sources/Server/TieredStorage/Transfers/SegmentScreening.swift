@@ -196,7 +196,7 @@ final class SegmentScreening {
     /// different records at the same offset and leader epoch.
     ///
     /// - Returns: Nil on success. The method fails on a conflict that meets both of these conditions:
-    ///   - The broker cannot tell which of the two segments its own cluster wrote.
+    ///   - The broker cannot determine which of the two segments its own cluster wrote.
     ///   - The conflicting offset is at or beyond the end of the local log.
     private func reject(_ conflicts: [SegmentConflict]) -> RemoteLogFailure? {
         for conflict in conflicts {

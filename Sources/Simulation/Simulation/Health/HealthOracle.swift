@@ -71,8 +71,8 @@ final class HealthOracle {
             defer { outages[outage] = state }
             state.since = since ?? state.since
             guard now - state.since >= Self.outageMax - Self.clientDelay else { continue }
-            // Check that the health report tells the operator about the outage. If no broker responds, `report` is nil.
-            // This case passes the check too, because the operator sees that the cluster is unreachable.
+            // Check that the health report informs the operator about the outage. If no broker responds, `report` is
+            // nil. This case passes the check too, because the operator sees that the cluster is unreachable.
             let report = cluster.observeHealth().map(HealthReport.init)
             if report.map({ explains($0, outage, partitions) }) ?? true { state.explained = now }
             guard now - state.since >= Self.outageMax else { continue }
@@ -253,8 +253,9 @@ final class HealthOracle {
     /// that its journal is missing. The journal is the file that holds a durable copy of a log directory's recent
     /// writes.
     ///
-    /// Without that file, a leader cannot tell whether it has lost records, so the warning is justified even if nothing
-    /// was lost. A separate invariant, `intactLogsAreWhole`, checks that the disk of such a leader was really damaged.
+    /// Without that file, a leader cannot determine whether it has lost records, so the warning is justified even if
+    /// nothing was lost. A separate invariant, `intactLogsAreWhole`, checks that the disk of such a leader was really
+    /// damaged.
     private func partitionsWithIntactJournal(in finding: HealthFinding) -> [TopicPartition] {
         finding.partitions.filter { !finding.evidence.contains("\($0) (missing-journal)") }
     }

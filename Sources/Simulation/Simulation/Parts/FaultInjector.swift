@@ -84,7 +84,7 @@ final class FaultInjector {
     /// the voter changes, so that it does not inject more faults than the quorum can tolerate.
     func coordinate(with voters: VoterChangeWorkload?) {
         guard let voters else { return }
-        // Tell the invariant checker the smallest possible number of voters, which is two less than the number of
+        // Give the invariant checker the smallest possible number of voters, which is two less than the number of
         // controllers. The workload intends to remove only one voter at a time. But a delayed request from an earlier
         // removal can remove a second voter.
         cluster.checker.setVoterCount(cluster.plan.controllers.count - 2)

@@ -150,8 +150,8 @@ public final class TargetedFaultScenario {
         advance(milliseconds: 500...1_000)
     }
 
-    /// Adds a voter, and asks the quorum leader to remove that voter again while the addition is still uncommitted
-    /// (KIP-853).
+    /// Adds a voter, and requests that the quorum leader remove that voter again while the addition is still
+    /// uncommitted (KIP-853).
     ///
     /// To keep the addition uncommitted, the scenario stalls the disks of two of the three voters: the leader and the
     /// added voter. The third voter must keep fetching, because the leader accepts a removal only if a majority of the

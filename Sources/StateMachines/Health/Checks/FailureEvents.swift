@@ -8,7 +8,7 @@ package enum FailureEvents {
     package enum Place: Hashable, Sendable {
         /// The event reports a failed connection. The event's field `listener` names the listener.
         case listener
-        /// The log event reports a stalled request, which is a request that the node has not answered within
+        /// The log event reports a stalled request, which is a request to which the node has not responded within
         /// `stallTime`. The event's field `request` names the request's API.
         case request
         case task

@@ -14,7 +14,7 @@ package struct RecoveryConfirmation: Sendable {
     ///
     /// After a disaster recovery of the metadata quorum, the brokers wait for the operator to confirm that recovery.
     /// The messages describe the records that these brokers have moved out of their partition logs. If a broker's list
-    /// of such records may still be incomplete, an additional message says so.
+    /// of such records may still be incomplete, an additional message reports that possibility.
     package private(set) var unservedRecords: [String] = []
 
     package init(_ nodes: [NodeHealthData]) {

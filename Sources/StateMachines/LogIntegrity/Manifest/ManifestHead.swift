@@ -32,7 +32,7 @@ public struct ManifestHead: Hashable, Sendable {
     /// The base offset of the newest segment that has been at least partly synced since the log's latest truncation.
     ///
     /// `syncedPoint` can lie in an older segment. `syncedPoint` is the end of the last batch that this header
-    /// describes. The header has a fixed size, so it sometimes has no room to describe the newest synced batches.
+    /// describes. The header has a fixed size, so it sometimes has no space to describe the newest synced batches.
     public var lastSyncedSegment = Offset.zero
     /// The earliest offset that consumers may read.
     public var startOffset = Offset.zero
@@ -57,15 +57,15 @@ public struct ManifestHead: Hashable, Sendable {
     /// among these batches up to this offset. Without this value, recovery would mistake a valid gap for damage.
     public var gapEnd = Offset.zero
     /// Below this offset, the log may contain batches that the manifest file does not describe. In that part of the
-    /// log, recovery cannot tell whether an offset gap is valid or is caused by lost records. Recovery treats all such
-    /// gaps as valid.
+    /// log, recovery cannot determine whether an offset gap is valid or is caused by lost records. Recovery treats all
+    /// such gaps as valid.
     public var unlistedEnd = Offset.zero
     /// The offset range in which a compaction or a repair has begun to replace segments. The manifest may still
     /// describe the old segments, so recovery does not compare the segments in this range with the manifest.
     public var swapRange: Range<Offset>?
     /// An offset range that covers all unconfirmed offset gaps between segments, or nil if there are none.
     ///
-    /// A gap is unconfirmed if recovery found it while the log had no manifest. Recovery then cannot tell whether
+    /// A gap is unconfirmed if recovery found it while the log had no manifest. Recovery then cannot determine whether
     /// compaction or a lost segment has caused the gap. The value becomes nil once a comparison with another replica
     /// has shown that no records were lost.
     public var unconfirmedOffsets: Range<Offset>?

@@ -32,8 +32,8 @@ public struct EpochNeighbors: Sendable {
         self.checkpointed = checkpointed
     }
 
-    /// Checks a batch's leader epoch against the epochs of the neighboring batches. The result tells whether the epoch
-    /// is plausible, the epoch is corrupt, or the whole batch is left over from an earlier truncation (`stale`).
+    /// Checks a batch's leader epoch against the epochs of the neighboring batches. The result indicates whether the
+    /// epoch is plausible, the epoch is corrupt, or the whole batch is left over from an earlier truncation (`stale`).
     ///
     /// - Parameter epoch: The leader epoch in the batch's header.
     public func verdict(on epoch: LeaderEpoch) -> Verdict {

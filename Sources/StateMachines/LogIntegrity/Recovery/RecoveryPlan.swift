@@ -36,7 +36,8 @@ public struct RecoveryPlan: Hashable, Sendable {
     }
 }
 
-/// A reason for which recovery refuses to open a damaged log. These reasons apply to logs that have no other replica.
+/// A reason for which recovery rejects a damaged log instead of opening it. These reasons apply to logs that have no
+/// other replica.
 public enum RecoveryRejection: Hashable, Sendable {
     /// No file has the records at these offsets.
     case missingRecords(Range<Offset>)
@@ -55,8 +56,8 @@ public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
     /// deletion was interrupted.
     case leftoverAdopted
     /// Recovery has ignored the checkpointed recovery point, because the log might have been truncated after that
-    /// checkpoint. Recovery has instead used a lower offset: the offset up to which the manifest file says that the log
-    /// was synced.
+    /// checkpoint. Recovery has instead used a lower offset: the offset up to which the manifest file records that the
+    /// log was synced.
     case recoveryPointIgnored
     case cleanShutdownTrusted
     /// The log has batches that were written after the manifest was last updated, and recovery keeps these batches.
@@ -75,8 +76,8 @@ public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
     case endLost
     /// All remaining records lie below the log start offset.
     case endsBelowStart
-    /// The log has an offset gap between two segments, or before the first segment. Recovery cannot tell whether the
-    /// gap means that records were lost, because no manifest file describes that part of the log.
+    /// The log has an offset gap between two segments, or before the first segment. Recovery cannot determine whether
+    /// the gap means that records were lost, because no manifest file describes that part of the log.
     case gapUnconfirmed
     /// The log's manifest file was lost. Recovery therefore cannot rule out that segments are missing or that the log
     /// start offset is outdated.

@@ -25,7 +25,7 @@ public struct RecoveryPlanner: Sendable {
     /// unsynced. That happens in a topic with `flush.before.ack=false`, in a follower that is catching up, and in a log
     /// that Apache Kafka wrote.
     public let provenEnd: Offset
-    /// One entry for each segment, in segment order. An entry tells log recovery whether to read the segment, from
+    /// One entry for each segment, in segment order. An entry specifies whether log recovery reads the segment, from
     /// which offset, and what the segment must contain.
     public private(set) var examinations: [SegmentExamination] = []
 
@@ -230,9 +230,9 @@ public struct RecoveryPlanner: Sendable {
     private func planStart(before first: SegmentExamination, _ plan: inout RecoveryPlan) {
         let start = min(claimedRanges.first?.lowerBound ?? first.baseOffset, first.baseOffset)
         guard let lost = firstLostOffset(in: start..<first.baseOffset) else {
-            // Without the manifest file, recovery cannot tell whether segments are missing. If the first segment starts
-            // above the checkpointed log start offset, record the gap as a possible loss. The gap may also be harmless:
-            // Apache Kafka can delete old segments without checkpointing the new log start offset.
+            // Without the manifest file, recovery cannot determine whether segments are missing. If the first segment
+            // starts above the checkpointed log start offset, record the gap as a possible loss. The gap may also be
+            // harmless: Apache Kafka can delete old segments without checkpointing the new log start offset.
             if evidence.isManifestLost, evidence.startOffset < first.baseOffset {
                 plan.addUnconfirmed(evidence.startOffset..<first.baseOffset)
             }

@@ -9,7 +9,7 @@ struct BrokerMetadataPositions {
     /// metadata offset.
     private var failures: [BrokerID: String] = [:]
 
-    /// All brokers that were asked for their metadata offset, including the brokers whose query has failed.
+    /// All brokers that were queried for their metadata offset, including the brokers whose query has failed.
     var brokers: Set<BrokerID> { Set(ends.keys).union(failures.keys) }
 
     /// The brokers that did not report their metadata offset, with the cause, sorted by broker ID.

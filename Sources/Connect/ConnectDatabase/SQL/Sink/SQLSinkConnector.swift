@@ -40,7 +40,7 @@ final class SQLSinkConnector: VerifiableSink {
 /// The task of the SQL sink. The task normally commits all records to the database before `put` returns.
 ///
 /// The exception is a record that the database rejects. Either the record is bad, or the table rejects all records. If
-/// the task cannot tell yet which is the case, it postpones that record and all later records to the next `put` call.
+/// the task cannot yet determine the cause, it postpones that record and all later records to the next `put` call.
 final class SQLSinkTask: SinkTask {
     private let settings: SinkSettings
     private let context: any SinkTaskContext
@@ -106,10 +106,10 @@ final class SQLSinkTask: SinkTask {
 
     /// Writes the records that the previous call has deferred, followed by `records`.
     ///
-    /// If the sink is configured to skip invalid records, it must tell an invalid record from a table that rejects all
-    /// records. Some database errors can have either cause. After such an error, the sink skips the rejected record
-    /// only if the table accepts a later record. Otherwise, this method defers the rejected record and all following
-    /// records to the next call.
+    /// If the sink is configured to skip invalid records, it must distinguish an invalid record from a table that
+    /// rejects all records. Some database errors can have either cause. After such an error, the sink skips the
+    /// rejected record only if the table accepts a later record. Otherwise, this method defers the rejected record and
+    /// all following records to the next call.
     ///
     /// - Throws: The database's error, if the write fails and the sink can neither skip nor defer the record. A record
     ///   is deferred only once.

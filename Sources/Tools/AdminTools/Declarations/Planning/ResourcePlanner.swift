@@ -167,7 +167,7 @@ extension ResourcePlanner {
     }
 
     /// The maximum length in bytes of a topic's list of throttled replicas. The list is stored in a config value, which
-    /// can hold 32,767 bytes. This limit is lower to leave room for the marker entries (`ThrottleMark`) that `martlet
+    /// can hold 32,767 bytes. This limit is lower to leave space for the marker entries (`ThrottleMark`) that `martlet
     /// apply` adds to the list to recognize its own throttles.
     private static let throttleListBytesMax = 30_000
 
