@@ -51,7 +51,7 @@ final class ControllerRegistrationManager {
     func checkForDuplicate() {
         guard conflictGauge != nil, let current = image().controller(node.configuration.nodeID)
         else { return }
-        if let last = replacedAt, loop.now - last > Self.conflictTimeout {
+        if let last = replacedAt, loop.now - last >= Self.conflictTimeout {
             if hasConflict {
                 node.log.info("duplicateControllerStopped", ["node": current.id.rawValue])
             }
@@ -73,6 +73,12 @@ final class ControllerRegistrationManager {
         replacedAt = loop.now
         loop.scheduleTimer(at: loop.now + Self.reregistrationDelay) { [weak self] in
             self?.register()
+        }
+        // An idle quorum may commit nothing for a long time, so a timer must detect the end of the conflict. If this
+        // process is not registered by then, the commit of its registration triggers the check.
+        loop.scheduleTimer(at: loop.now + Self.conflictTimeout) { [weak self] in
+            guard let self, isRegistered, !isStopped else { return }
+            checkForDuplicate()
         }
     }
 
