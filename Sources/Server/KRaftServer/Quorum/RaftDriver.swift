@@ -129,7 +129,14 @@ package final class RaftDriver {
         }
         beginOutage()
         scheduleLogFileCheck()
+        recordLiveness()
         handle { raft, now, effects in raft.start(now: now, &effects) }
+    }
+
+    /// Tells the node's health checks that the quorum loop is responsive, now and then once a second.
+    private func recordLiveness() {
+        node.health.quorumLoopRan(at: loop.now)
+        loop.scheduleTimer(at: loop.now + .seconds(1)) { [weak self] in self?.recordLiveness() }
     }
 
     /// Passes an event to the state machine after all pending effects and earlier events.

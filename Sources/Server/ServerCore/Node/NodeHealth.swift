@@ -36,6 +36,7 @@ public final class NodeHealth: Sendable {
         var stalledDirectories: [String] = []
         var startedAt: Instant?
         var metadataLoopRan: Instant?
+        var quorumLoopRan: Instant?
         var dataLoopsRan: [Instant?]
         var unusableLogs: [Int: [String]] = [:]
         var ownAddressFailure: String?
@@ -106,6 +107,11 @@ public final class NodeHealth: Sendable {
         }
     }
 
+    /// Records that the quorum loop is responsive. That loop calls this method at its start and once a second.
+    public func quorumLoopRan(at now: Instant) {
+        state.withLock { $0.quorumLoopRan = now }
+    }
+
     /// Records that a data loop (an event loop that serves clients and partitions) is responsive. Each data loop calls
     /// this method when it starts, and then once a second.
     public func dataLoopRan(_ index: Int, at now: Instant) {
@@ -173,7 +179,9 @@ public final class NodeHealth: Sendable {
         let (metadataDelay, dataDelay) = state.withLock { state in
             var oldest = now
             for case let run? in state.dataLoopsRan where run < oldest { oldest = run }
-            return (now - (state.metadataLoopRan ?? now), now - oldest)
+            // The quorum loop appends to the metadata log, so a frozen metadata disk may block only the quorum loop.
+            let metadataRun = min(state.metadataLoopRan ?? now, state.quorumLoopRan ?? now)
+            return (now - metadataRun, now - oldest)
         }
         guard max(metadataDelay, dataDelay) > limit else { return nil }
         // Name the disk as the likely cause. The event loops write to the partition logs themselves, so a frozen file
