@@ -616,24 +616,44 @@ class OutdatedMetadata(QuorumTest):
 
     def test_a_broker_that_returns_after_the_confirmation_keeps_its_records_until_a_second_confirmation(self):
         first, second = self.begin_with_eager_deletion()
+        self.create("expired")
         self.move_while_survivor_is_down()
-        # The recovered ISR still contains the first broker, which misses ten records.
+        # The recovered ISRs still contain the first broker, which misses the records from offset 10 on.
         self.assertEqual(first.terminate(LIMIT), 0)
-        self.produce("orders")
+        for topic in "orders", "expired", "expired":
+            self.produce(topic)
+        expired_records = list(self.records["expired"])
         self.kill(second, *self.lost)
         self.assertIn("2 (not checked)", self.recover(self.survivor, "--yes").stdout)
         self.serve(self.survivor, first)
         self.wait_for_status("recovery-unconfirmed")
         self.assertRegex(self.confirm().stdout, r"resume deleting records: 1\.\n.* were not examined.*: 2\.")
         self.assertEqual(self.values("orders"), self.records["orders"][:10])
+        # The leader of `expired` reuses the offsets 10 to 19, and its retention then deletes all its records. The
+        # leader therefore reports a divergence at offset 20, and the second broker must set its whole log aside.
+        self.produce("expired")
+        self.tool("configs", "--alter", "--topic", "expired", "--add-config", "retention.ms=1")
+        poll_until(
+            "the log of expired starts at offset 20",
+            lambda: "expired:0:20" in self.tool("get-offsets", "--topic", "expired", "--time", "earliest").stdout,
+            LIMIT,
+        )
         self.serve(second)
-        # The leader's retention has resumed, so the leader no longer proves where the logs diverge.
-        self.wait_for_status("brokers: 2;", "moved-0 offsets 0 to 19", "orders-0 offsets 0 to 19")
+        # The leader of `orders` still has the shared records, so the second broker sets only the later records aside.
+        self.wait_for_status(
+            "brokers: 2;", "moved-0 offsets 0 to 19", "orders-0 offsets 10 to 19", "expired-0 offsets 0 to 29"
+        )
         time.sleep(self.GRACE)
         self.assertEqual(self.set_aside(second, "moved-0")[1], self.records["moved"])
-        self.assertEqual(self.set_aside(second, "orders-0")[1], self.records["orders"])
+        self.assertEqual(self.set_aside(second, "expired-0")[1], expired_records)
+        self.assertEqual(self.values("orders") + self.set_aside(second, "orders-0")[1], self.records["orders"])
         self.confirm("--allow-data-loss")
-        poll_until("the entries expire", lambda: "moved-0" not in run("set-aside", "list", "-c", second.config).stdout)
+        poll_until(
+            "the truncated records expire",
+            lambda: not re.search("orders-0|expired-0", run("set-aside", "list", "-c", second.config).stdout),
+        )
+        # A stray log never expires, as in Kafka.
+        self.assertEqual(self.set_aside(second, "moved-0")[1], self.records["moved"])
 
     def test_the_log_of_a_topic_whose_undeletion_was_lost_is_set_aside_and_blocks_the_confirmation(self):
         _, second = self.begin_with_eager_deletion()
