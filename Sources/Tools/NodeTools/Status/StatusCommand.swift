@@ -91,7 +91,10 @@ package enum StatusCommand: Tool {
         guard let node = snapshot.unfencedBrokers.first(where: { reach[$0.id] == .reachable })
         else { return nil }
         let result = await probe.request(to: node.address) { admin throws(ClientError) in
-            try await admin.describeConfigs([ConfigResource(.broker, Identifier(node: node.id))])
+            // A broker returns the balancer's stored requests only if DescribeConfigs names their keys.
+            try await admin.describeConfigs(
+                [ConfigResource(.broker, Identifier(node: node.id))],
+                keys: [BalancerRequests.Key.drain, BalancerRequests.Key.decommission])
         }
         guard case .success(let described) = result else { return nil }
         let stored = described.flatMap(\.entries).filter { $0.source == .dynamicDefaultBroker }
