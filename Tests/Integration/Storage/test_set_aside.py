@@ -301,6 +301,8 @@ class ObservedHealth(SetAsideCase):
             os.pwrite(file.fileno(), struct.pack(">i", 77), position + 12)
         with open(os.path.join(data(node), "orders-0", "leader-epoch-checkpoint"), "w") as file:
             file.write("0\n2\n0 0\n77 9\n")
+        # The manifest records the original epoch, so recovery would treat epoch 77 as corruption and discard it.
+        os.remove(os.path.join(data(node), "orders-0", ".martlet_manifest.deleted"))
         restart(node)
         wait("the report", lambda: "orders-0 (its log has leader epoch 77" in self.status())
         self.assertIn("1 offline", self.status())
