@@ -478,7 +478,19 @@ class Permissions(RemedyCase):
         self.follow("identify the transaction", by=lambda: setattr(self, "user", "ann"), then=commit, view=view)
         self.assert_records("payments", [b"x" * 100] * 3)
 
-    @ends("quorum-unknown", "broker-unknown")
+    @ends("quorum-unknown", "broker-unknown", "topics-unknown")
     def test_the_named_permissions_let_a_user_observe_the_whole_cluster(self):
+        # The tools examine only the topics that the user may describe.
+        self.allow("Describe", "--topic", "ledger")
         self.user = "bob"
-        self.follow("Describe permission on the cluster", by=lambda: self.allow("Describe", "--cluster"))
+        self.follow(
+            "Describe permission on the cluster",
+            "quorum-unknown",
+            "broker-unknown",
+            by=lambda: self.allow("Describe", "--cluster"),
+        )
+        self.follow(
+            "DescribeConfigs permission on the cluster and the topics",
+            "topics-unknown",
+            by=lambda: self.allow("DescribeConfigs", "--cluster", "--topic", "*"),
+        )
