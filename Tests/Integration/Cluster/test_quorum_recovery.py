@@ -617,12 +617,13 @@ class OutdatedMetadata(QuorumTest):
     def test_a_broker_that_returns_after_the_confirmation_keeps_its_records_until_a_second_confirmation(self):
         first, second = self.begin_with_eager_deletion()
         self.create("expired")
+        self.create("aligned")
         self.move_while_survivor_is_down()
         # The recovered ISRs still contain the first broker, which misses the records from offset 10 on.
         self.assertEqual(first.terminate(LIMIT), 0)
-        for topic in "orders", "expired", "expired":
+        for topic in "orders", "expired", "expired", "aligned":
             self.produce(topic)
-        expired_records = list(self.records["expired"])
+        expired_records = {topic: list(self.records[topic]) for topic in ("expired", "aligned")}
         self.kill(second, *self.lost)
         self.assertIn("2 (not checked)", self.recover(self.survivor, "--yes").stdout)
         self.serve(self.survivor, first)
@@ -631,13 +632,12 @@ class OutdatedMetadata(QuorumTest):
         self.assertEqual(self.values("orders"), self.records["orders"][:10])
         # The leader of `expired` reuses the offsets 10 to 19, and its retention then deletes all its records. The
         # leader therefore reports a divergence at offset 20, and the second broker must set its whole log aside.
-        self.produce("expired")
-        self.tool("configs", "--alter", "--topic", "expired", "--add-config", "retention.ms=1")
-        poll_until(
-            "the log of expired starts at offset 20",
-            lambda: "expired:0:20" in self.tool("get-offsets", "--topic", "expired", "--time", "earliest").stdout,
-            LIMIT,
-        )
+        # The second broker's log of `aligned` ends exactly at offset 20, so that leader reports no divergence.
+        for topic in expired_records:
+            self.produce(topic)
+            self.tool("configs", "--alter", "--topic", topic, "--add-config", "retention.ms=1")
+        earliest = ("get-offsets", "--topic", "expired|aligned", "--time", "earliest")
+        poll_until("both logs start at offset 20", lambda: self.tool(*earliest).stdout.count(":0:20") == 2, LIMIT)
         self.serve(second)
         # The leader of `orders` still has the shared records, so the second broker sets only the later records aside.
         self.wait_for_status(
@@ -645,12 +645,13 @@ class OutdatedMetadata(QuorumTest):
         )
         time.sleep(self.GRACE)
         self.assertEqual(self.set_aside(second, "moved-0")[1], self.records["moved"])
-        self.assertEqual(self.set_aside(second, "expired-0")[1], expired_records)
+        for topic, records in expired_records.items():
+            self.assertEqual(self.set_aside(second, f"{topic}-0")[1], records)
         self.assertEqual(self.values("orders") + self.set_aside(second, "orders-0")[1], self.records["orders"])
         self.confirm("--allow-data-loss")
         poll_until(
             "the truncated records expire",
-            lambda: not re.search("orders-0|expired-0", run("set-aside", "list", "-c", second.config).stdout),
+            lambda: not re.search("orders-0|expired-0|aligned-0", run("set-aside", "list", "-c", second.config).stdout),
         )
         # A stray log never expires, as in Kafka.
         self.assertEqual(self.set_aside(second, "moved-0")[1], self.records["moved"])

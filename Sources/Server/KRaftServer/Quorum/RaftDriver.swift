@@ -133,7 +133,7 @@ package final class RaftDriver {
         handle { raft, now, effects in raft.start(now: now, &effects) }
     }
 
-    /// Tells the node's health checks that the quorum loop is responsive, now and then once a second.
+    /// Reports to the node's health checks that the quorum loop is responsive, now and then once a second.
     private func recordLiveness() {
         node.health.quorumLoopRan(at: loop.now)
         loop.scheduleTimer(at: loop.now + .seconds(1)) { [weak self] in self?.recordLiveness() }

@@ -41,7 +41,6 @@ extension Partition {
         //   retention.
         //
         // The broker saves a copy of the removed records for the operator.
-        let isUnexamined = context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
         let keepsPrefix = !isUnexamined || point > leaderStart
         let target = truncationTarget(removingFrom: keepsPrefix ? point : log.logStartOffset)
         if !isPrepared, sender == followedLeadership, log.isOnDisk, target < log.logEndOffset {
@@ -69,6 +68,23 @@ extension Partition {
             }
             try truncate(to: target, movingSegmentsTo: destination)
         }
+    }
+
+    /// True if an operator has confirmed a recovery of the metadata quorum while this broker was down.
+    private var isUnexamined: Bool {
+        context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
+    }
+
+    /// Returns the end of the local log if that end must be treated as a divergence, although the leader has reported
+    /// no divergence. Otherwise returns nil.
+    ///
+    /// A leader whose log starts exactly at this log's end has no records to compare with the local records. After a
+    /// recovery of the metadata quorum, that leader may have reused their offsets, so this log may be their only copy.
+    func unverifiableEnd(leaderStart: Offset) -> OffsetAndEpoch? {
+        guard !isLogEndConfirmed, leaderStart == log.logEndOffset,
+            log.logStartOffset < leaderStart, isUnexamined, let epoch = log.latestEpoch
+        else { return nil }
+        return OffsetAndEpoch(offset: leaderStart, epoch: epoch)
     }
 
     /// Truncates a follower's log. `destination` is the set-aside directory for the removed segments, if they are kept.

@@ -130,10 +130,13 @@ extension ReplicaFetcher {
             return delayPartition(key)
         }
         do throws(LogError) {
-            if let divergence = data.divergence {
+            let leaderStart = Offset(data.logStartOffset)
+            if let divergence = data.divergence
+                ?? member.partition.unverifiableEnd(leaderStart: leaderStart)
+            {
                 keepOffsets(of: data, for: key)
                 try member.partition.truncate(
-                    after: divergence, leaderStart: Offset(data.logStartOffset),
+                    after: divergence, leaderStart: leaderStart,
                     from: PartitionLeadership(leader: leader, epoch: member.sentLeaderEpoch))
             } else {
                 try append(data, to: member)
