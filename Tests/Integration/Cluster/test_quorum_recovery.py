@@ -413,6 +413,13 @@ class LostMajority(QuorumTest):
         self.assert_refused(node, f"not to {own_id}", "--yes", "--from", data(others[0]))
         self.assert_refused(others[0], "contains no cluster metadata", "--yes")
 
+    @unittest.skipUnless(os.geteuid() == 0, "only root can change the owner of a file")
+    def test_recovery_refuses_to_run_as_root_if_the_node_ran_as_another_user(self):
+        node, *others = self.begin(Combined())
+        self.kill(node, *others)
+        os.chown(os.path.join(data(node), METADATA, "quorum-state"), 65534, 65534)
+        self.assert_refused(node, "as the user with ID 65534", "--yes")
+
     def test_recovery_refuses_a_corrupt_log_but_accepts_a_torn_last_write(self):
         (node,) = self.begin(Cluster(1))
         node.kill()

@@ -8,6 +8,7 @@ import glob
 import os
 import re
 import subprocess
+import unittest
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
@@ -216,6 +217,17 @@ class OneReplica(MissingSegmentsCase):
             node.kill()
             restart(node)
         self.wait_until_healthy()
+
+    @unittest.skipUnless(os.geteuid() == 0, "only root can change the owner of a file")
+    def test_accept_loss_refuses_to_run_as_root_if_the_node_ran_as_another_user(self):
+        [node] = self.begin(1)
+        self.create("orders", "1")
+        write(self.bootstrap, "orders", range(3), SIZE)
+        node.terminate()
+        os.chown(os.path.join(node.properties["log.dirs"], ".kafka_cleanshutdown"), 65534, 65534)
+        refused = run("storage", "accept-loss", "-c", node.config, "--partition", "orders-0", "--yes", check=False)
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn("as the user with ID 65534", refused.stderr)
 
     def test_a_lost_first_segment_is_reported_until_its_records_are_deleted(self):
         [node] = self.begin(1, **NO_CHECKPOINTS)

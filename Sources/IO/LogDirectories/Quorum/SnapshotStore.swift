@@ -10,7 +10,8 @@ public struct SnapshotStore: Sendable {
     public static let directoryName = TopicPartition.metadata.description
     static let suffix = ".checkpoint"
     static let partSuffix = ".checkpoint.part"
-    static let quorumStateName = "quorum-state"
+    /// The name of the file in which a node stores its current epoch, leader and vote.
+    public static let quorumStateName = "quorum-state"
     /// The file with the bootstrap records for the first controller, which formatting writes to the metadata log
     /// directory.
     public static let bootstrapName = "bootstrap.checkpoint"

@@ -38,7 +38,10 @@ struct ReplayJournalCommand {
                 outcomes[path] = .failed(error)
             }
         }
-        for (directory, _) in directories { try checkUser(for: directory) }
+        for (directory, _) in directories {
+            try NodeUser.checkMatchesCommand(
+                ownerOf: PathName.join(directory.path, KafkaGuard.name), on: host.fileSystem)
+        }
         var handOver = OfflineHandOver(of: directories, node, host)
         handOver.acceptsLoss = arguments.has("accept-loss")
         outcomes.merge(handOver.run()) { first, _ in first }
@@ -51,24 +54,6 @@ struct ReplayJournalCommand {
         if let problem = repairMetadataEpochs() { problems.append(problem) }
         guard problems.isEmpty else { throw .failed(problems.joined(separator: " ")) }
         return ExitCode.success
-    }
-
-    /// Throws if the command runs as root although the node ran as another user. The command would create indexes and
-    /// checkpoint files that root owns, and neither Kafka nor Martlet could then start as the node's user.
-    ///
-    /// The node has created the subdirectory `KafkaGuard.name`, so the owner of that subdirectory is the node's user.
-    private func checkUser(for directory: LogDirectory) throws(ToolFailure) {
-        guard HostProcess.isRoot, directory.kafkaGuard.exists else { return }
-        let path = PathName.join(directory.path, KafkaGuard.name)
-        let owner: UInt32
-        do { owner = try HostProcess.ownerID(of: path) } catch {
-            throw .failed("The owner of \(path) cannot be read: \(error). Nothing was changed.")
-        }
-        guard owner != 0 else { return }
-        throw .failed(
-            "The node has used \(directory.path) as the user with ID \(owner), who could not write files that "
-                + "root creates. Run the command as that user, for example with `sudo -u '#\(owner)'`. "
-                + "Nothing was changed.")
     }
 
     /// Repairs the leader epoch checkpoint of the metadata log. Returns the reason if that repair has failed.
