@@ -4,7 +4,7 @@ internal import Wire
 /// The private tagged field in which a leader records the CRC-32C of a segment's transaction index
 /// (docs/design/tiered-storage.md).
 extension RemoteLogSegmentMetadataRecord {
-    private static let checksumTag: UInt32 = 0x4d4c + 24
+    private static let checksumTag: UInt32 = 0x4d64
 
     /// Returns the checksum, or nil if the record lacks the field. Throws if the field is too short.
     public func transactionIndexChecksum() throws(DecodeError) -> UInt32? {

@@ -5,7 +5,7 @@ internal import Wire
 /// Access to a Martlet-specific tagged field of this record. A partition leader stores its log start offset and its
 /// leader epoch in the field (docs/design/tiered-storage.md).
 extension RemoteLogSegmentMetadataUpdateRecord {
-    private static let logStartTag: UInt32 = 0x4d4c + 22
+    private static let logStartTag: UInt32 = 0x4d62
 
     /// Returns the contents of the field, or nil if the record lacks the field. Throws if the field is invalid.
     public func logStart() throws(DecodeError) -> (offset: Offset, leaderEpoch: LeaderEpoch)? {

@@ -6,7 +6,7 @@ internal import Wire
 /// segment, the broker writes an empty marker object to the bucket. The segment is removed only after a grace period,
 /// which starts at that time (docs/design/tiered-storage.md).
 extension RemoteLogSegmentMetadataUpdateRecord {
-    private static let markTimeTag: UInt32 = 0x4d4c + 25
+    private static let markTimeTag: UInt32 = 0x4d65
 
     /// Returns the time at which the segment was marked for deletion in the bucket, or nil if the record has no such
     /// field. Throws if the field is invalid.

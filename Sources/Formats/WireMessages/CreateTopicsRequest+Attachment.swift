@@ -3,7 +3,7 @@ public import Model
 internal import Wire
 
 extension CreateTopicsRequest.CreatableTopic {
-    private static let attachmentTag: UInt32 = 0x4d4c + 26
+    private static let attachmentTag: UInt32 = 0x4d66
 
     /// The topic ID and the first leader epoch for a topic that is created on top of existing remote segments in a
     /// bucket (docs/design/tiered-storage.md). Both are sent in a private tagged field, which Apache Kafka ignores. The

@@ -202,7 +202,8 @@ package struct StoredMetadata {
         -> Int64?
     {
         do throws(FileError) {
-            let file = try fileSystem.open("\(logDirectory)/.martlet_registration", .read)
+            let file = try fileSystem.open(
+                PathName.join(logDirectory, LogDirectory.registrationFileName), .read)
             defer { file.close() }
             // Parse only the first word, because another word can follow the broker epoch on the first line.
             let words = try file.read(at: 0, count: 20).utf8?.split(whereSeparator: \.isWhitespace)

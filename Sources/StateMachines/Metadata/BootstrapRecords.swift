@@ -3,7 +3,7 @@ public import InternalRecords
 /// The first records in a new cluster's metadata log, like Kafka's `BootstrapMetadata`.
 public enum BootstrapRecords {
     /// The feature levels that this build finalizes when it formats a cluster. Features that it does not implement stay
-    /// at level 0 (docs/decisions/0011).
+    /// at level 0.
     public static let levels = levels(at: .defaultForNewCluster)
 
     /// Returns the default level of each feature for the given `metadata.version`.

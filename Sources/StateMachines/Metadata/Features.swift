@@ -51,7 +51,7 @@ public struct MetadataVersion: Hashable, Comparable, Sendable {
     /// The newest supported `metadata.version`, 4.4-IV2.
     public static let newest = MetadataVersion(33)
     /// The `metadata.version` of a new cluster, 4.3-IV0. Kafka 4.3 and 4.4 can both run at this level, and a cluster
-    /// cannot be downgraded to it from 4.4-IV1 or later (docs/decisions/0088).
+    /// cannot be downgraded to it from 4.4-IV1 or later (docs/design/quorum.md).
     public static let defaultForNewCluster = MetadataVersion(30)
 
     /// Whether SCRAM credentials are supported (from 3.5-IV2, KIP-900).

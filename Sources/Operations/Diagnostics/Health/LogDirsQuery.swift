@@ -19,12 +19,12 @@ struct LogDirsQuery: Sendable {
 
     /// Returns the query for the status of the tiered partitions that a broker leads.
     static func partitions(of topics: [Identifier]) -> Self {
-        Self(tag: 0x4d4c + 21, subjects: topics.map(\.text))
+        Self(tag: DescribeLogDirsRequest.remoteLogsTag, subjects: topics.map(\.text))
     }
 
     /// Returns the query for the remote sizes of deleted topics.
     static func remoteSizes(ofDeletedTopics ids: [TopicID]) -> Self {
-        Self(tag: 0x4d4c + 23, subjects: ids.map(\.description))
+        Self(tag: DescribeLogDirsRequest.deletedTopicsTag, subjects: ids.map(\.description))
     }
 
     /// Sends the query, and returns the broker's response. Returns nil if the broker does not support the query.

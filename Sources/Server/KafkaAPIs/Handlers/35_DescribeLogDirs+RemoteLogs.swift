@@ -14,12 +14,6 @@ internal import Wire
 internal import WireMessages
 
 extension DescribeLogDirsHandler {
-    /// The private tagged field that requests and returns the status of tiered partitions
-    /// (docs/design/tiered-storage.md).
-    static let remoteLogsTag: UInt32 = 0x4d4c + 21
-    /// The private tagged field that requests and returns the remote sizes of deleted topics.
-    static let deletedTopicsTag: UInt32 = 0x4d4c + 23
-
     /// Responds with a JSON array that describes each tiered partition that this broker leads.
     ///
     /// - Parameter topics: The topic names, separated by commas. An empty field selects all topics.
@@ -27,7 +21,8 @@ extension DescribeLogDirsHandler {
         let (context, shard) = (scope.context, scope.shard)
         let names = Set((topics.utf8 ?? "").split(separator: ",").map { Identifier(String($0)) })
         let collector = ResultCollector<[JSONValue]>(count: shard.peers.count) { lists in
-            context.respond(response(with: lists.flatMap(\.self), in: remoteLogsTag))
+            context.respond(
+                response(with: lists.flatMap(\.self), in: DescribeLogDirsRequest.remoteLogsTag))
         }
         let bound = LoopBound(collector, on: shard.context.loop)
         for (index, peer) in shard.peers.enumerated() {
@@ -50,7 +45,7 @@ extension DescribeLogDirsHandler {
             else { return nil }
             return ["topicId": id, "remoteSize": size]
         }
-        scope.context.respond(response(with: sizes, in: deletedTopicsTag))
+        scope.context.respond(response(with: sizes, in: DescribeLogDirsRequest.deletedTopicsTag))
     }
 
     private static func remoteSize(ofDeletedTopic id: TopicID, in shard: Shard) -> Int64? {

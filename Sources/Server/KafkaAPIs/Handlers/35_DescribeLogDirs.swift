@@ -38,10 +38,14 @@ enum DescribeLogDirsHandler {
         if let field = request.unknownTaggedFields.first(where: { $0.tag == controllersTag }) {
             return describeControllers(field.data, scope)
         }
-        if let field = request.unknownTaggedFields.first(where: { $0.tag == remoteLogsTag }) {
+        if let field = request.unknownTaggedFields.first(where: {
+            $0.tag == DescribeLogDirsRequest.remoteLogsTag
+        }) {
             return describeRemoteLogs(of: field.data, scope)
         }
-        if let field = request.unknownTaggedFields.first(where: { $0.tag == deletedTopicsTag }) {
+        if let field = request.unknownTaggedFields.first(where: {
+            $0.tag == DescribeLogDirsRequest.deletedTopicsTag
+        }) {
             return describeRemoteSizes(ofDeletedTopics: field.data, scope)
         }
         let requested = request.topics.map { topics in

@@ -139,7 +139,7 @@ struct ExtensionFormatTests {
         #expect(ClusterMirrorQuery.tag == 0x4da1 && ClusterMirrorReport.tag == 0x4da1)
         #expect(GroupHistory.tag == 0x4d4c && MetadataPosition.termTag == 0x4d77)
         #expect(NodeHealthData.tag == 0x4d79 && NodeHealthData.controllersTag == 0x4d7a)
-        #expect(DescribeLogDirsHandler.remoteLogsTag == 0x4d61)
-        #expect(DescribeLogDirsHandler.deletedTopicsTag == 0x4d63)
+        #expect(DescribeLogDirsRequest.remoteLogsTag == 0x4d61)
+        #expect(DescribeLogDirsRequest.deletedTopicsTag == 0x4d63)
     }
 }
