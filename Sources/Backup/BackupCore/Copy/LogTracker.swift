@@ -13,8 +13,6 @@ package struct LogTracker {
         package var batches = SharedBytes.empty
         /// True if compaction has removed records from the range that was read.
         package var hasGaps = false
-        /// True if compaction has changed the last batch in `batches`.
-        package var endsWithCompactedBatch = false
         package var recordCount = 0
         package var maxProducerID = ProducerID.none
         /// The offset after the last fetched batch that is not a transaction marker, or zero if there is no such batch.
@@ -33,7 +31,8 @@ package struct LogTracker {
         case equal
         /// The response has no complete batch, for example because other partitions have filled it.
         case unknown
-        /// Compaction has removed or rewritten the batch, so the copy cannot be compared with the leader's log.
+        /// Compaction has removed or rewritten the leader's batch, or had rewritten the batch before it was copied. The
+        /// copy therefore cannot be compared with the leader's log.
         case compacted
         case different
     }
@@ -94,9 +93,7 @@ package struct LogTracker {
     {
         let log = ArchivedLog(
             partition: partition, topicID: .zero, replicationFactor: 0, startTime: .none)
-        self.init(
-            log, progress: progress,
-            lastBatch: lastBatch.map { BatchFingerprint(lastOffset: $0.lastOffset, crc: $0.crc) })
+        self.init(log, progress: progress, lastBatch: lastBatch.map { BatchFingerprint($0) })
     }
 
     package var isOffsetsLog: Bool { log.partition.topic == TopicSelection.offsetsTopic }
@@ -212,9 +209,10 @@ package struct LogTracker {
             throw BackupError("The last copied batch of \(log.partition) cannot be read: \(error).")
         }
         guard let first = found else { return .unknown }
-        if BatchFingerprint(lastOffset: first.lastOffset, crc: first.crc) == batch {
-            return .equal
-        }
+        if BatchFingerprint(first.header) == batch { return .equal }
+        // Each replica compacts its log at a different time, so a new leader can still have the original form of a
+        // batch that was copied in its compacted form.
+        if batch.mayBeCompactedForm(of: first.header) { return .compacted }
         let isCompacted = first.baseOffset > batch.lastOffset || !first.header.hasAllRecords
         return isCompacted ? .compacted : .different
     }
@@ -242,7 +240,6 @@ package struct LogTracker {
                 read.headers.append(
                     (batch.baseOffset, batch.header.maxTimestamp, batch.sizeInBytes))
                 read.hasGaps = read.hasGaps || isCompacted
-                read.endsWithCompactedBatch = !batch.header.hasAllRecords
                 if !batch.isControl { read.dataEnd = batch.nextOffset }
                 if batch.producerID < ProducerID.firstSelfAssigned {
                     read.maxProducerID = max(read.maxProducerID, batch.producerID)
@@ -261,7 +258,7 @@ package struct LogTracker {
                     finished.append(transaction)
                 }
                 next.position = batch.nextOffset
-                last = BatchFingerprint(lastOffset: batch.lastOffset, crc: batch.crc)
+                last = BatchFingerprint(batch.header)
                 next.lastEpoch = max(next.lastEpoch, batch.partitionLeaderEpoch)
             }
         } catch {

@@ -38,14 +38,6 @@ package struct LogProgress: Hashable, Sendable {
     }
 }
 
-/// The identity of a record batch. An offset and a leader epoch do not identify a batch, because a broker that starts
-/// from an old copy of its disk can assign the same offset and epoch to different records.
-struct BatchFingerprint: Hashable, Sendable {
-    let lastOffset: Offset
-    /// The batch's CRC-32C, which covers its records, timestamps, producer ID and sequence number.
-    let crc: UInt32
-}
-
 /// The part of a log that belongs to a restore point.
 package struct LogCut: Hashable, Sendable {
     /// A commit or abort marker that the restore appends to the log. The restore appends one marker for each
@@ -160,17 +152,6 @@ extension LogProgress: BackupCodable {
         writer.encode(position)
         writer.encode(lastEpoch)
         writer.encode(openTransactions)
-    }
-}
-
-extension BatchFingerprint: BackupCodable {
-    init(from reader: inout ByteReader) throws(DecodeError) {
-        self.init(lastOffset: try reader.decode(), crc: try reader.uint32())
-    }
-
-    func encode(to writer: inout ByteWriter) {
-        writer.encode(lastOffset)
-        writer.uint32(crc)
     }
 }
 

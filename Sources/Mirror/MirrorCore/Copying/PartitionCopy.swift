@@ -121,8 +121,6 @@ package struct PartitionCopy {
     /// source cluster's log start offset.
     package private(set) var outOfRangeOffset: Offset?
     private var tracker: LogTracker
-    /// True if the source's compaction had already changed the last copied batch when the mirror fetched that batch.
-    private var isLastBatchCompacted = false
     private var endedTransactions: [TransactionPart] = []
     private var generationNumber: Int64
     /// The source cluster's high watermarks that the mirror has not reached yet. Each entry also has the time of the
@@ -149,6 +147,8 @@ package struct PartitionCopy {
         let progress = LogProgress(
             position: end.offset, lastEpoch: last?.partitionLeaderEpoch ?? .none,
             openTransactions: end.openTransactions)
+        // A local batch without all its records can be an empty batch that the mirror has written itself. The source
+        // never had such a batch, so a comparison with the source would fail.
         tracker = LogTracker(
             partition, progress: progress, lastBatch: last?.hasAllRecords == true ? last : nil)
         (self.partition, self.caughtUpTime) = (partition, caughtUpTime)
@@ -282,9 +282,6 @@ package struct PartitionCopy {
             case .equal: break
             case .unknown: return Append()
             case .compacted: isCompacted = true
-            // Each replica compacts its log at a different time, so a new leader of the source can still have the
-            // original form of a batch that the mirror has copied in its compacted form.
-            case .different where isLastBatchCompacted: isCompacted = true
             case .different:
                 failure =
                     "The source has another batch than the copy at offset \(offset.rawValue). The "
@@ -294,7 +291,6 @@ package struct PartitionCopy {
         }
         tracker.holdChanges()
         let (start, read) = (position, try tracker.read(records))
-        if !read.batches.isEmpty { isLastBatchCompacted = read.endsWithCompactedBatch }
         collectEndedTransactions()
         tracker.confirmedEpoch = fetch.leaderEpoch
         // If compaction has removed records from the source log, increment `generationNumber`. The new number makes the

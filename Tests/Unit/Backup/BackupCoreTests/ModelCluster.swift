@@ -24,6 +24,8 @@ struct ModelCluster {
         var tombstones: Set<Int64> = []
         /// The numbers of the records that compaction has removed.
         var compacted: Set<Int64> = []
+        /// The numbers of the records whose batches compaction has rewritten to set a delete horizon.
+        var rewritten: Set<Int64> = []
 
         /// The number of the newest record of each key, among the records that compaction has not removed.
         var newestRecords: [Int: Int64] {
@@ -106,8 +108,9 @@ struct ModelCluster {
             }
             var options = RecordBatchBuilder.Options()
             (options.baseOffset, options.partitionLeaderEpoch) = (Offset(Int64(offset)), .zero)
-            var batch = RecordBatchBuilder(options)
             let record = log.records[offset]
+            if log.rewritten.contains(record) { options.deleteHorizon = Timestamp(record) }
+            var batch = RecordBatchBuilder(options)
             let key = log.keys[record].map { SharedBytes(utf8: "key \($0)") }
             batch.append(
                 timestamp: Timestamp(record), key: key,

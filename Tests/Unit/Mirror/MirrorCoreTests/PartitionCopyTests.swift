@@ -95,6 +95,12 @@ struct PartitionCopyTests {
         #expect(appended.map(\.baseOffset) == [7] && copy.failure == nil)
     }
 
+    @Test func `a new copy does not compare an empty batch that the mirror has written`() throws {
+        let empty = RecordBatchBuilder.emptyBatch(at: 6, leaderEpoch: 3, timestamp: 1)
+        let copy = try copy(after: empty)
+        #expect(copy.nextFetch(leaderEpoch: 3).offset == 7)
+    }
+
     @Test func `a different last batch fails the copy even if an earlier batch was compacted`()
         throws
     {
