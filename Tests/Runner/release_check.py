@@ -8,6 +8,7 @@ repeats only the parts that it can affect. The exit status is 0 only if all part
 import argparse
 import fcntl
 import fnmatch
+import glob
 import hashlib
 import json
 import os
@@ -22,6 +23,7 @@ import typing
 import thread_sanitizer
 import tiers
 from scheduler import duration, say
+from stages import DEBEZIUM_SINK_TEST
 
 DIRECTORY = ".build/release-check"
 BINARY = ".build/release/martlet"
@@ -88,6 +90,12 @@ def needs_kafka():
     return None if os.environ.get("KAFKA_HOME") else "needs an Apache Kafka distribution in KAFKA_HOME"
 
 
+def needs_debezium_sink():
+    home = os.environ.get("DEBEZIUM_HOME")
+    has_sink = home and glob.glob("**/debezium-connector-jdbc*.jar", root_dir=home, recursive=True)
+    return needs_kafka() or (None if has_sink else "needs Debezium's JDBC sink in DEBEZIUM_HOME")
+
+
 def simulator_folders():
     """Returns the folders of the modules that the simulator consists of."""
     with tempfile.TemporaryDirectory() as scratch:
@@ -133,6 +141,8 @@ def all_parts(table, simulator_sources):
     ]
     sanitized_folders = {f"{tiers.PROCESS_TESTS}/{test.partition('/')[0]}" for test in thread_sanitizer.TESTS}
     rolling_restart = ["make", "bench", "ONLY=rolling-restart", f"BINARY={BINARY}"]
+    debezium_sink = ["make", "interop", f"TESTS={DEBEZIUM_SINK_TEST}", f"BINARY={BINARY}"]
+    interop_inputs = binary_inputs(table, ["Tests/Interop"])
     return [
         Part("build", ["make", "deps", "build", "debug-build"]),
         # The part `unit` includes the architecture tests, for which `make lint` would relink the test executable.
@@ -144,7 +154,8 @@ def all_parts(table, simulator_sources):
         suite("packages", "dist-test", needs_root, "Tests/Distribution"),
         suite("containers", "docker-test", needs_container_engine, "Tests/Docker"),
         suite("kubernetes", "kubernetes-test", lambda: needs_root() or needs_container_engine(), "Tests/Kubernetes"),
-        Part("interop", [*stages, "interop"], needs_kafka, binary_inputs(table, ["Tests/Interop"])),
+        Part("interop", [*stages, "interop"], needs_kafka, interop_inputs),
+        Part("debezium-sink", debezium_sink, needs_debezium_sink, interop_inputs),
         Part("thread-sanitizer", ["make", "thread-sanitizer"], needs_root, binary_inputs(table, sanitized_folders)),
         Part("rolling-restart", rolling_restart, needs_root, binary_inputs(table)),
         Part("fuzz", ["Tests/Fuzz/run", BINARY, "--minutes", "20"], inputs=binary_inputs(table)),

@@ -22,6 +22,8 @@ DEFAULT_STAGES = ("unit", "processes", "seeds", *tiers.CHECKS)
 # The interoperability tests need a Kafka distribution, so they belong to no tier and run only on request.
 STAGES = (*DEFAULT_STAGES, "interop")
 DEBUG_BINARY = ".build/debug/martlet"
+# This test needs a plug-in that the other interoperability tests do not need, so the stage `interop` omits it.
+DEBEZIUM_SINK_TEST = "test_debezium_jdbc"
 # The Swift test targets that simulate whole clusters. They take most of the time of the Swift tests, and they do not
 # depend on timing, so they run as a background job.
 SIMULATING_TARGETS = ("SimulationTests", "StreamsRuntimeTests", "ConnectCoreTests", "RegistryTests")
@@ -104,7 +106,8 @@ def plan(selection, options):
     if "interop" in options.stage:
         # The interoperability tests start some of the Swift tests, so they need the complete debug build.
         complete = Make("debug-build")
-        exclusive += [complete, after(complete, ProcessTests("interop", options.binary, ["Tests/Interop"]))]
+        arguments = [f"--ignore=Tests/Interop/{DEBEZIUM_SINK_TEST}.py", "Tests/Interop"]
+        exclusive += [complete, after(complete, ProcessTests("interop", options.binary, arguments))]
     phases = [[programs] if programs else [], concurrent, *([job] for job in exclusive)]
     return [phase for phase in phases if phase]
 
