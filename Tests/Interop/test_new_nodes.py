@@ -41,6 +41,8 @@ class NewNode(InteropTest):
                             "share.coordinator.state.topic",
                         )
                     },
+                    # Frequent no-op records cause further segments and snapshots after the sample data is written.
+                    "metadata.max.idle.interval.ms": 500,
                     "metadata.log.segment.ms": 2000,
                     "metadata.max.retention.ms": 1,
                 },
