@@ -1,8 +1,11 @@
 import Bytes
 import Health
 import InternalRecords
+import LogStorage
 import Metadata
 import Model
+import Ports
+import Raft
 import TestSupport
 import Testing
 import Wire
@@ -12,13 +15,31 @@ import WireMessages
 @testable import Controller
 @testable import KRaftServer
 @testable import KafkaAPIs
+@testable import LogManager
 @testable import Replicas
+@testable import RequestDispatch
 @testable import RequestPipeline
+@testable import ServerCore
 
-/// The tags and the bytes of the tagged fields that Martlet adds to Kafka's requests and responses. Nodes of different
-/// versions exchange these fields during an upgrade, so an expected value must never change (docs/design/formats.md).
+/// The tags and the bytes of the tagged fields that Martlet adds to Kafka's requests, responses and internal records.
+/// Nodes of different versions exchange these fields during an upgrade, so an expected value must never change
+/// (docs/design/formats.md).
 @Suite("Frozen wire extensions")
 struct ExtensionFormatTests {
+    /// A client's connection that records the bytes that the broker sends.
+    private final class RecordingConnection: Connection {
+        let loop: any EventLoop
+        let peer = "10.0.0.7:4711"
+        let unsentByteCount = 0
+        private(set) var received: [UInt8] = []
+        init(_ loop: any EventLoop) { self.loop = loop }
+        func send(_ pieces: [OutgoingChunk]) {
+            for case .bytes(let bytes) in pieces { received += bytes.array }
+        }
+        func setReading(_ isReading: Bool) {}
+        func close(discarding: Bool) {}
+    }
+
     private let id = UUID(high: 1, low: 2)
     private let idBytes = "0000000000000001 0000000000000002"
     private var logEndRequest: LogEndRequest {
@@ -35,6 +56,25 @@ struct ExtensionFormatTests {
         }
         #expect(fields.map(\.tag) == [tag], sourceLocation: sourceLocation)
         #expect(digits.joined() == hex.filter { $0 != " " }, sourceLocation: sourceLocation)
+    }
+
+    /// Returns the response to `request` from a broker that has the metadata `image`.
+    private func response<Response: ResponseMessage>(
+        to request: some RequestMessage, version: Int16, _ image: MetadataImage
+    ) throws -> Response {
+        let loop = ManualLoop()
+        let shard = Shard(
+            index: 0, loop: loop, node: try Node(on: loop), storage: BrokerStorage(directories: []))
+        shard.context.image = image
+        let server = RequestDispatcher(
+            listener: ListenerContext(name: "PLAINTEXT", kind: .broker), shard: shard,
+            table: .supported)
+        let client = RecordingConnection(loop)
+        let frame = try encodeRequest(request, version: version, correlationID: 1, clientID: nil)
+        let connection = ClientConnection(server: server, connection: client)
+        connection.received([frame.suffix(from: 4)], on: client)
+        let body = SharedBytes(Array(client.received.dropFirst(4)))
+        return try decodeResponse(Response.self, version: version, from: body).message
     }
 
     @Test func `the fields of BrokerRegistration keep their encoding`() {
@@ -101,7 +141,29 @@ struct ExtensionFormatTests {
         expect(
             [LogCopyField(follower: BrokerID(1), end: 2).field], 0x4d56, "00000001 0000000000000002"
         )
-        #expect(QuorumProtocol.logOriginTag == 0x4d6a)
+    }
+
+    @Test func `the log origin of a Fetch request for the metadata log keeps its encoding`() {
+        var fetch = Raft.Request.FetchRequest(
+            term: Term(1), replica: ReplicaKey(BrokerID(2)), offset: Offset(3),
+            lastEpoch: LeaderEpoch(1), highWatermark: nil, maxWait: .zero, maxBytes: 4)
+        fetch.logOrigin = 0x8102_0304
+        let request = FetchRequest(fetch, clusterID: "a")
+        expect(request.unknownTaggedFields, 0x4d6a, "81020304")
+        #expect(request.quorumRequest(version: 17) == .fetch(fetch))
+    }
+
+    @Test func `the log origin is the CRC field of the metadata log's first batch`() throws {
+        let quorum = try VirtualQuorum(1)
+        try quorum.start(0)
+        quorum.loop.run(.seconds(1)) { quorum.leader != nil }
+        let driver = try #require(quorum.members[0].driver)
+        let log = driver.store.log
+        let batch = try log.read(
+            from: .zero, upTo: log.logEndOffset, maxBytes: 1_024, minOneBatch: true
+        ).load()
+        // The CRC field starts at byte 17 of a record batch.
+        #expect(driver.committedLogOrigin() == batch.integer(at: 17, as: UInt32.self))
     }
 
     @Test func `the field of ListOffsets keeps its encoding`() {
@@ -119,6 +181,7 @@ struct ExtensionFormatTests {
         var topic = CreateTopicsRequest.CreatableTopic()
         topic.attachment = (TopicID(id), LeaderEpoch(3))
         expect(topic.unknownTaggedFields, 0x4d66, "\(idBytes) 00000003")
+        #expect(topic.attachment?.id == TopicID(id) && topic.attachment?.leaderEpoch == 3)
     }
 
     @Test func `the fields of DescribeCluster keep their encoding`() {
@@ -132,14 +195,72 @@ struct ExtensionFormatTests {
         expect([DuplicateBrokerField.field(address: "h:1")], 0x4d0f, "683a31")
     }
 
+    @Test func `the metadata term of a DescribeCluster response keeps its encoding`() throws {
+        var image = MetadataImage()
+        image.advance(to: MetadataPosition(lastOffset: 1, term: 2, timestamp: 3))
+        var request = DescribeClusterRequest()
+        request.unknownTaggedFields = [RawTaggedField(tag: 0x4d77, data: .empty)]
+        let described: DescribeClusterResponse = try response(to: request, version: 2, image)
+        expect(described.unknownTaggedFields, 0x4d77, "00000002")
+    }
+
+    @Test func `the remote sizes of deleted topics keep their JSON`() throws {
+        let idText = "AAAAAAAAAAEAAAAAAAAAAg"
+        var image = MetadataImage()
+        let layout = DeletedTopicLayout().configValues()[0]
+        for (name, value) in [("name", "t"), ("retained.since.ms", "1"), ("layout.0", layout)] {
+            let record = ConfigRecord(
+                resourceType: ConfigResourceKind.deletedTopic.rawValue,
+                resourceName: Identifier(idText), name: name, value: value)
+            _ = try image.apply(.config(record))
+        }
+        var request = DescribeLogDirsRequest()
+        request.unknownTaggedFields = [
+            RawTaggedField(tag: 0x4d63, data: SharedBytes(utf8: "unknown,\(idText)"))
+        ]
+        let described: DescribeLogDirsResponse = try response(to: request, version: 4, image)
+        let field = try #require(described.unknownTaggedFields.first { $0.tag == 0x4d63 })
+        #expect(field.data.utf8 == #"[{"topicId":"\#(idText)","remoteSize":0}]"#)
+    }
+
+    @Test func `the fields of the remote log metadata records keep their encoding`() throws {
+        var segment = RemoteLogSegmentMetadataRecord()
+        segment.setTransactionIndexChecksum(0x8102_0304)
+        expect(segment.unknownTaggedFields, 0x4d64, "81020304")
+        #expect(try segment.transactionIndexChecksum() == 0x8102_0304)
+        var update = RemoteLogSegmentMetadataUpdateRecord()
+        update.setLogStart(2, leaderEpoch: 1)
+        update.setMarkTime(3)
+        expect(Array(update.unknownTaggedFields.prefix(1)), 0x4d62, "00000001 0000000000000002")
+        expect(Array(update.unknownTaggedFields.dropFirst()), 0x4d65, "0000000000000003")
+        let logStart = try #require(try update.logStart())
+        #expect(logStart.offset == 2 && logStart.leaderEpoch == 1)
+        #expect(try update.markTime() == 3)
+    }
+
+    @Test func `the description in a streams group's topology record keeps its encoding`() throws {
+        // One subtopology "0" has the node "n" of type 1, with the source topic "t". There are no global stores.
+        let bytes: [UInt8] = [2, 2, 0x30, 2, 2, 0x6e, 1, 2, 2, 0x74, 0, 1, 1, 0, 0, 1, 0]
+        var topology = StreamsGroupTopologyValue()
+        topology.unknownTaggedFields = [RawTaggedField(tag: 0x4d44, data: SharedBytes(bytes))]
+        var reader = ByteReader(try #require(topology.encodedDescription))
+        let description = try StreamsGroupDescribeResponse.TopologyDescription(
+            from: &reader, version: 1)
+        try reader.finish()
+        let node = try #require(description.subtopologies.first?.nodes.first)
+        #expect(description.subtopologies.map(\.subtopologyID) == ["0"])
+        #expect(node.name == "n" && node.nodeType == 1 && node.sourceTopics == ["t"])
+        topology.encodedDescription = SharedBytes([1, 1, 0])
+        expect(topology.unknownTaggedFields, 0x4d44, "01 01 00")
+    }
+
     /// `golden.txt` of `WireMessagesTests` has the bytes of the messages that have a schema.
     @Test func `the fields that hold a message with a schema or JSON keep their tags`() {
         #expect(DeletedTopicsCommand.tag == 0x4d32 && DeletedTopicReport.tag == 0x4d32)
         #expect(ClusterMirrorCommand.tag == 0x4da0 && MirroredAcls.tag == 0x4da0)
         #expect(ClusterMirrorQuery.tag == 0x4da1 && ClusterMirrorReport.tag == 0x4da1)
-        #expect(GroupHistory.tag == 0x4d4c && MetadataPosition.termTag == 0x4d77)
+        #expect(GroupHistory.tag == 0x4d4c)
         #expect(NodeHealthData.tag == 0x4d79 && NodeHealthData.controllersTag == 0x4d7a)
         #expect(DescribeLogDirsRequest.remoteLogsTag == 0x4d61)
-        #expect(DescribeLogDirsRequest.deletedTopicsTag == 0x4d63)
     }
 }
