@@ -51,7 +51,7 @@ extension ClusterHealthData {
                 || name == "offsets.topic.replication.factor" && !hasOffsetsTopic
             return HealthFinding(
                 blocksClients ? .error : .note, .replicationFactor,
-                "\(name) requires \(value) brokers, but only \(count) are registered.",
+                "\(name) requires \(value) brokers, but the number of registered brokers is \(count).",
                 evidence: "as set on broker \(brokerIDList(excessive.map(\.id)))",
                 remedies: [.lowerReplicaSetting(name, to: count)])
         }

@@ -48,13 +48,11 @@ struct AcceptLossCommand {
         }
         // Require a clean shutdown, because after a crash only the broker itself can recover the other files of the log
         // directory.
-        let cleanShutdownFile = PathName.join(directory.path, CleanShutdownFile.name)
-        guard host.fileSystem.exists(cleanShutdownFile) else {
+        guard host.fileSystem.exists("\(directory.path)/\(CleanShutdownFile.name)") else {
             throw .failed(
                 "The node was not shut down cleanly. Start it, stop it with SIGTERM, and run this command again. "
                     + "Nothing was changed.")
         }
-        try NodeUser.checkMatchesCommand(ownerOf: cleanShutdownFile, on: host.fileSystem)
         do throws(LogError) {
             try directory.createGuard(salt: UInt32(truncatingIfNeeded: LinuxEntropy().next()))
             let lost = try acceptLoss(of: partition, in: directory)

@@ -58,10 +58,6 @@ struct RecoverQuorumCommand {
             host.output.line("This is a dry run. Nothing was changed.")
             return ExitCode.success
         }
-        let store = SnapshotStore(in: node.metadataDirectory, on: host.fileSystem)
-        try NodeUser.checkMatchesCommand(
-            ownerOf: PathName.join(store.directory, SnapshotStore.quorumStateName),
-            on: host.fileSystem)
         if !arguments.has("yes") { try host.confirm("recover the quorum") }
         try apply(snapshot, as: recovered.snapshotID, in: plan.directories)
         return ExitCode.success
